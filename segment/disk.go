@@ -55,6 +55,9 @@ func (op *opening) finishLogs() error {
 				op.rep.Logs++
 			}
 			for _, g := range l.segs {
+				if !op.dir.Clean && g.onDisk && !g.finished() {
+					g.side.Crashed()
+				}
 				if g.sealed() && !g.finished() {
 					s.markDirty(g) // to be trimmed by the first checkpoint
 				}

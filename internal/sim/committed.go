@@ -19,4 +19,5 @@ var Committed = []struct {
 	{"storage", 1, "a log that was cut came back, or had forgotten its producers (mutants truncate-early, " +
 		"truncate-forgets-producers)"},
 	{"storage", 847, "records that were cut came back from a disk that had synced nothing: the model forbade it"},
+	{"storage", 1601, "an index kept an entry that a checkpoint had written for a batch which a crash took"},
 }

@@ -242,7 +242,7 @@ func (s *store) checkIndex(p *part, name string, again *rebuilt, last bool) {
 	s.check(subset(offsets.Bytes(), all[0].Data, index.OffsetEntrySize),
 		"%v: %s.index has an entry that is none: %x", p, name, offsets.Bytes())
 	s.check(subset(times.Bytes(), all[1].Data, index.TimeEntrySize),
-		"%v: %s.timeindex has an entry that is none: %x", p, name, times.Bytes())
+		"%v: %s.timeindex has an entry that is none: %x, of %x", p, name, times.Bytes(), all[1].Data)
 	if ts, _ := times.Last(); !last {
 		s.check(ts == greatest, "%v: %s.timeindex ends at time %d, its segment at %d", p, name, ts, greatest)
 	}

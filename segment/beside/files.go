@@ -16,7 +16,7 @@ type Files struct {
 	lastTime int64 // of the last entry for .timeindex, −1: none
 
 	filed   filed
-	longer  bool // since a truncation the files have more than counts: the next write cuts them
+	longer  bool // since a truncation or a crash the files may have more than counts: the next write cuts them
 	damaged bool // .timeindex is
 	closed  bool // .sums has its trailer
 	unknown bool // no sums: they were lost, or cut, or never made
@@ -70,6 +70,10 @@ func Restore(id checksum.ID, r *manifest.Segment) Files {
 	}
 	return f
 }
+
+// Crashed notes that a checkpoint which never came to hold may have written entries, also of batches that
+// the crash took.
+func (f *Files) Crashed() { f.longer = true }
 
 // Describe is the opposite: it notes in a record what is in the files now.
 func (f *Files) Describe(r *manifest.Segment) {
