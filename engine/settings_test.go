@@ -63,7 +63,7 @@ func inForce(c *Core) string {
 
 // limitsGroups says whether a config is the least or the most that those of groups may be.
 func limitsGroups(name string) bool {
-	return strings.HasPrefix(name, "group.streams.min.") || strings.HasPrefix(name, "group.streams.max.")
+	return regexp.MustCompile(`^group\.(streams|share)\.(min|max)\.`).MatchString(name)
 }
 
 // world is a core with a topic, and the requests that change and show configs.

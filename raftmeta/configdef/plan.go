@@ -199,27 +199,20 @@ func (r *Resolver) validate(m *raftmeta.Image, res raftmeta.Resource,
 				", and this broker runs with durability=write")
 		}
 	}
-	it := raftmeta.Item{}
 	switch res.Type {
 	case raftmeta.ResourceTopic:
 		return ValidateTopic(values)
 	case raftmeta.ResourceBroker:
 		// What else is set was judged when it was set.
-		if it = ValidateBroker(touched); it.Code == protocol.None {
+		it := ValidateBroker(touched)
+		if it.Code == protocol.None {
 			it = r.cleanerFits(m, touched)
 		}
 		return it
 	case raftmeta.ResourceGroup:
-		it = ValidateGroup(values, r.static64)
-	default:
-		it = ValidateClientMetrics(values)
+		return ValidateGroup(values, r.static64)
 	}
-	for _, name := range sorted(touched) {
-		if it.Code == protocol.None && !(res.Type == raftmeta.ResourceGroup && Group(name).Acts()) {
-			return notServed(res.Type, name)
-		}
-	}
-	return it
+	return ValidateClientMetrics(values)
 }
 
 // cleanerFits holds the log cleaner's threads against how many there are, and their memory
@@ -253,14 +246,4 @@ func (r *Resolver) cleanerFits(m *raftmeta.Image, touched map[string]string) raf
 			" must be at least 1MB per cleaner thread.")
 	}
 	return raftmeta.Item{}
-}
-
-// notServed refuses a good value of what does not exist here: it would be kept, shown and
-// never act.
-func notServed(t raftmeta.ResourceType, name string) raftmeta.Item {
-	if t == raftmeta.ResourceClientMetrics {
-		return bad(protocol.InvalidConfig, name+": this broker does not collect metrics of clients")
-	}
-	protocolName, _, _ := strings.Cut(name, ".")
-	return bad(protocol.InvalidConfig, name+": this broker does not serve groups of the "+protocolName+" protocol yet")
 }
