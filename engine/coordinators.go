@@ -25,8 +25,8 @@ func (c *Core) runtimeOf(topic string, machine coord.Machine) *coord.Runtime {
 	return coord.New(coord.Options{
 		Topic: topic, AppendTimeout: time.Duration(c.cfg.Groups.CommitTimeoutMs) * time.Millisecond,
 		Codec: batch.Codec(c.cfg.Groups.Codec), SnapshotEach: c.cfg.snapshotEach,
-		Ordered: topic == admin.TransactionsTopic,
-		FS:      c.cfg.FS, Dir: c.cfg.DataDir, Directory: c.directory, Log: c.log,
+		Ordered: topic == admin.TransactionsTopic, Whole: topic == admin.SharesTopic,
+		FS: c.cfg.FS, Dir: c.cfg.DataDir, Directory: c.directory, Log: c.log,
 	}, services{c}, machine)
 }
 

@@ -36,6 +36,8 @@ func (s *shareTable) init(c *Core) {
 		Updates:  int(c.setting("share.coordinator.snapshot.update.records.per.snapshot")),
 		Memory:   int(c.cfg.MemoryBytes/shareMemoryPart) / max(c.cfg.Journals, 1),
 		Log:      c.log,
+
+		RewriteFrom: int(c.cfg.snapshotEach),
 	})
 	s.topic, s.Runtime = admin.SharesTopic, c.runtimeOf(admin.SharesTopic, s.rules)
 	s.sessions = share.Sessions{

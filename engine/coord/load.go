@@ -118,6 +118,8 @@ func (r *Runtime) readSnapshot(p *part) {
 		switch {
 		case errors.Is(got.err, fs.ErrNotExist):
 			whole()
+		case r.o.Whole: // of a version that made them
+			r.forget(p, whole)
 		case got.err != nil:
 			r.o.Log.Warn("a coordinator's state is rebuilt from its log", "topic", r.o.Topic,
 				"partition", p.index, "file", name, "err", got.err)

@@ -51,7 +51,9 @@ type Options struct {
 	// Ordered reports batches to the machine as soon as the log has them. What this core stores
 	// from then on lies behind them, whatever a crash takes. Who asks from elsewhere must not hear
 	// of it before it is durable: that is up to the caller of Ask.
-	Ordered   bool
+	Ordered bool
+	// Whole says that every record counts, not only the last of its key: such logs have no snapshots.
+	Whole     bool
 	FS        vfs.FS
 	Dir       string   // data directory
 	Directory [16]byte // its id

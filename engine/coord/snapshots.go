@@ -61,7 +61,8 @@ func (r *Runtime) file(p *part) string {
 // snapshot begins a snapshot when one is due.
 func (r *Runtime) snapshot() {
 	s := &r.snaps
-	if s.of != nil || s.behind < r.o.SnapshotEach || r.core.Draining() || r.core.Now().Mono < s.retryAt {
+	if r.o.Whole || s.of != nil || s.behind < r.o.SnapshotEach ||
+		r.core.Draining() || r.core.Now().Mono < s.retryAt {
 		return
 	}
 	p := r.snapshotDue()

@@ -19,6 +19,8 @@ type Options struct {
 	Updates  int        // share.coordinator.snapshot.update.records.per.snapshot
 	Memory   int        // bytes that states may hold, by estimate
 	Log      *logbuf.Buffer
+
+	RewriteFrom int // bytes of log; 0 takes the default
 }
 
 // DefaultUpdates is Kafka's default of Options.Updates.

@@ -3,7 +3,7 @@
 //
 // Not its job: what happens to records (package share), who is in a group, writing.
 //
-//	in    Initialize, Read, Write, Delete, Summary · Appended(ticket) · Load, LoadDone, Unload
+//	in    Initialize, Ensure, Read, Write, Delete, Summary · Appended(ticket) · Load, LoadDone, Unload
 //	out   Effects.Replies, one a call · Effects.Appends
 //
 // A state has one record on its way at most; the writes that come meanwhile go together in the next.

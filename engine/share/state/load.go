@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"millrace/engine/coord"
@@ -76,13 +77,13 @@ func (c *Coordinator) Unload(now clock.Now, partitionID int32, out *coord.Effect
 	}
 }
 
-// rewriteFrom is how much log is worth to be cut.
+// rewriteFrom is how much log is worth to be cut, if Options do not say it.
 const rewriteFrom = 1 << 20
 
 // Crowded says whether the log of a partition is much longer than what it has to say.
 func (c *Coordinator) Crowded(partitionID int32) bool {
 	p := c.partitions[partitionID]
-	return p != nil && !p.loading && p.log > rewriteFrom+4*p.live
+	return p != nil && !p.loading && p.log > cmp.Or(c.o.RewriteFrom, rewriteFrom)+4*p.live
 }
 
 // Rewrite writes all states of a partition anew, and calls done when they are durable (None): what was

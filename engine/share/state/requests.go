@@ -23,10 +23,17 @@ func message(code protocol.Code) *string {
 // Initialize makes a state, or begins one anew: from start on nothing was delivered.
 func (c *Coordinator) Initialize(now clock.Now, tok coord.Token, k Key, epoch int32, start int64, out *coord.Effects) {
 	c.begin(now, out)
-	c.initialize(tok, k, epoch, start)
+	c.initialize(tok, k, epoch, start, true)
 }
 
-func (c *Coordinator) initialize(tok coord.Token, k Key, epoch int32, start int64) {
+// Ensure makes a state of which nobody has read yet, unless there is one: a group that got no answer in time
+// asks again, and its members may be at work when that comes.
+func (c *Coordinator) Ensure(now clock.Now, tok coord.Token, k Key, epoch int32, out *coord.Effects) {
+	c.begin(now, out)
+	c.initialize(tok, k, epoch, -1, false)
+}
+
+func (c *Coordinator) initialize(tok coord.Token, k Key, epoch int32, start int64, anew bool) {
 	answer := func(code protocol.Code) {
 		part := kmsg.NewInitializeShareGroupStateResponseTopicPartition()
 		part.Partition, part.ErrorCode, part.ErrorMessage = k.Partition, int16(code), message(code)
@@ -37,11 +44,14 @@ func (c *Coordinator) initialize(tok coord.Token, k Key, epoch int32, start int6
 		c.reply(tok, resp)
 	}
 	p, e, code := c.find(k)
-	if e.wait(func() { c.initialize(tok, k, epoch, start) }) {
+	if e.wait(func() { c.initialize(tok, k, epoch, start, anew) }) {
 		return
 	}
 	switch {
 	case code != protocol.None:
+	case e != nil && e.known && !anew:
+		answer(protocol.None)
+		return
 	case e != nil && e.known && epoch != -1 && e.epoch > epoch:
 		code = protocol.FencedStateEpoch
 	case e == nil && c.bytes+entryCost > c.o.Memory:
