@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"math"
 	"slices"
 	"sync/atomic"
 
@@ -14,6 +15,14 @@ import (
 // groupOperations are READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS and ALTER_CONFIGS: all there are, for everybody.
 const groupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 
+// operations is the field AuthorizedOperations of a group of any kind (KIP-430).
+func operations(asked bool, code int16) int32 {
+	if !asked || code != 0 {
+		return math.MinInt32
+	}
+	return groupOperations
+}
+
 func (c *Core) describeGroups(rq *request.Request, req *kmsg.DescribeGroupsRequest) {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
@@ -21,9 +30,7 @@ func (c *Core) describeGroups(rq *request.Request, req *kmsg.DescribeGroupsReque
 	c.gather(c.groupCores(req.Groups), func(on *Core, i int, ok func()) {
 		if all.takes(on.groups.rules.Size(req.Groups[i])) {
 			resp.Groups[i] = on.groups.rules.Describe(rq.Version, req.Groups[i])
-			if req.IncludeAuthorizedOperations && resp.Groups[i].ErrorCode == 0 {
-				resp.Groups[i].AuthorizedOperations = groupOperations
-			}
+			resp.Groups[i].AuthorizedOperations = operations(req.IncludeAuthorizedOperations, resp.Groups[i].ErrorCode)
 		} else {
 			resp.Groups[i] = kmsg.NewDescribeGroupsResponseGroup()
 			resp.Groups[i].Group, resp.Groups[i].ErrorCode = req.Groups[i], int16(protocol.MessageTooLarge)
@@ -39,6 +46,7 @@ func (c *Core) consumerDescribe(rq *request.Request, req *kmsg.ConsumerGroupDesc
 	c.gather(c.groupCores(req.Groups), func(on *Core, i int, ok func()) {
 		if all.takes(on.groups.rules.Size(req.Groups[i])) {
 			resp.Groups[i] = on.groups.rules.ConsumerDescribe(req.Groups[i])
+			resp.Groups[i].AuthorizedOperations = operations(req.IncludeAuthorizedOperations, resp.Groups[i].ErrorCode)
 		} else {
 			resp.Groups[i] = kmsg.NewConsumerGroupDescribeResponseGroup()
 			resp.Groups[i].Group, resp.Groups[i].ErrorCode = req.Groups[i], int16(protocol.MessageTooLarge)

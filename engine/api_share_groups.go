@@ -172,13 +172,16 @@ func (c *Core) beginStates(name string, b *shares.Begin, then func(c *Core, code
 		out *coord.Effects) {
 		start, chosen := b.Starts[shares.Place{Topic: k.Topic, Partition: k.Partition}]
 		if !chosen {
-			start = -1
+			s.Ensure(now, tok, k, b.Epoch, out)
+			return
 		}
 		s.Initialize(now, tok, k, b.Epoch, start, out)
 	}, func(resp kmsg.Response) protocol.Code {
 		return protocol.Code(resp.(*kmsg.InitializeShareGroupStateResponse).Topics[0].Partitions[0].ErrorCode)
 	}, func(c *Core, codes stateCodes) {
-		c.forgetShares(name, b.Topics)
+		if len(b.Starts) > 0 {
+			c.forgetShares(name, b.Topics)
+		}
 		c.shareStep(name, func(g *shares.Group, t *group.Turn) { g.Begun(t, b, len(codes) == 0) },
 			func(c *Core, _ protocol.Code) { then(c, codes) })
 	})
@@ -224,6 +227,7 @@ func (c *Core) shareGroupDescribe(rq *request.Request, req *kmsg.ShareGroupDescr
 		}
 		if code == protocol.None {
 			resp.Groups[i] = m.(*shares.Group).Describe()
+			resp.Groups[i].AuthorizedOperations = operations(req.IncludeAuthorizedOperations, resp.Groups[i].ErrorCode)
 		} else {
 			resp.Groups[i] = kmsg.NewShareGroupDescribeResponseGroup()
 			resp.Groups[i].GroupID = name

@@ -138,6 +138,7 @@ func (c *Core) streamsDescribe(rq *request.Request, req *kmsg.StreamsGroupDescri
 	c.gather(c.groupCores(req.Groups), func(on *Core, i int, ok func()) {
 		if all.takes(on.groups.rules.Size(req.Groups[i])) {
 			resp.Groups[i] = streams.Describe(on.groups.rules, req.Groups[i])
+			resp.Groups[i].AuthorizedOperations = operations(req.IncludeAuthorizedOperations, resp.Groups[i].ErrorCode)
 		} else {
 			resp.Groups[i] = kmsg.NewStreamsGroupDescribeResponseGroup()
 			resp.Groups[i].Group, resp.Groups[i].ErrorCode = req.Groups[i], int16(protocol.MessageTooLarge)

@@ -115,6 +115,9 @@ func heartbeatSize(req *kmsg.ConsumerGroupHeartbeatRequest) (n int) {
 // ConsumerDescribe answers for one group of ConsumerGroupDescribe.
 func (c *Coordinator) ConsumerDescribe(name string) kmsg.ConsumerGroupDescribeResponseGroup {
 	_, g, code := c.find(name)
+	if name == "" {
+		code = protocol.InvalidGroupId
+	}
 	if code == protocol.None && g != nil && g.consumers != nil {
 		return g.consumers.group.Describe(c.o.Topics, c.o.Consumer.Assignors)
 	}

@@ -14,11 +14,11 @@ import (
 // streams groups do. What they have in common is here: the map of all groups, their offsets, one
 // batch at a time, timers, loading, listing, deleting.
 type Kind struct {
-	Name     string                     // as ListGroups spells the type; the protocol type is the same
-	Records  []int16                    // versions of the keys of its records in __consumer_offsets
-	New      func(group string) Members // one without records
-	Replaces bool                       // it may begin in place of a classic group without members
-	Stays    bool                       // it does not expire when it has neither members nor offsets
+	Name      string                     // as ListGroups spells the type; the protocol type is the same
+	Records   []int16                    // versions of the keys of its records in __consumer_offsets
+	New       func(group string) Members // one without records
+	Replaces  bool                       // it may begin in place of a classic group without members
+	NoOffsets bool                       // how far it has read is kept elsewhere: it never expires
 }
 
 // Members is one group of a Kind: what its records say, and nothing else that would have to outlive
@@ -45,7 +45,7 @@ type Members interface {
 
 // Commits is who commits offsets, and of which partitions.
 type Commits struct {
-	Version    int16 // of OffsetCommit; -1: in a transaction
+	Version    int16 // of OffsetCommit
 	Member     string
 	Epoch      int32
 	Partitions iter.Seq2[protocol.TopicID, int32]

@@ -103,7 +103,7 @@ func (c *Coordinator) committingInTxn(req *kmsg.OffsetCommitRequest) (*group, pr
 		return nil, protocol.IllegalGeneration
 	case g == nil:
 		return c.newGroup(p, req.Group), protocol.None
-	case g.plugged == nil && (unfenced || req.Generation < 0 && g.isEmpty()):
+	case !g.noOffsets() && (unfenced || req.Generation < 0 && g.isEmpty()):
 		return g, protocol.None
 	case g.other != nil:
 		code = g.other.mayCommit(Commits{req.Version, req.MemberID, req.Generation, c.committed(req)})

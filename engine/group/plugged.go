@@ -112,8 +112,11 @@ func (c *Coordinator) found(p *partition, old *group, name string, kind *Kind, m
 
 // yields says whether a group of a Kind may take the place of this one.
 func (g *group) yields(kind *Kind) bool {
-	return g.other == nil && g.isEmpty() && len(g.pending) == 0 && (kind.Replaces || !g.recorded())
+	return g.other == nil && g.isEmpty() && len(g.pending) == 0 && kind.Replaces
 }
+
+// noOffsets says whether it is of such a Kind.
+func (g *group) noOffsets() bool { return g.plugged != nil && g.plugged.kind.NoOffsets }
 
 // recorded says whether a classic group has a record of its own, beside offsets.
 func (g *group) recorded() bool { return g.protocolType != "" || g.generation > 0 }
@@ -211,17 +214,21 @@ func (c *Coordinator) loadPlugged(p *partition, kind *Kind, key, value []byte) b
 		return false
 	}
 	g := p.groups[string(name)]
-	if value == nil && (g == nil || g.plugged == nil) {
+	if value == nil && (g == nil || g.plugged == nil || g.plugged.kind != kind) {
 		return true
 	}
 	if g == nil {
 		g = c.newGroup(p, string(name))
 		g.since = -1
 	}
+	if s := g.plugged; s != nil && s.kind != kind { // that group was deleted, and this one has its name
+		g.charge(-s.charged)
+		g.plugged = nil
+	}
 	if g.plugged == nil {
 		newPlugged(g, kind, kind.New(g.name))
 	}
-	ok = g.plugged.kind == kind && g.plugged.members.Load(key, value)
+	ok = g.plugged.members.Load(key, value)
 	g.plugged.weigh()
 	return ok
 }
@@ -240,6 +247,8 @@ func (c *Coordinator) kindOf(version int16) *Kind {
 func (c *Coordinator) Members(kind, name string) (Members, protocol.Code) {
 	_, g, code := c.find(name)
 	switch {
+	case name == "":
+		return nil, protocol.InvalidGroupId
 	case code != protocol.None:
 		return nil, code
 	case g == nil || g.plugged == nil || g.plugged.kind.Name != kind:

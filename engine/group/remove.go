@@ -189,7 +189,7 @@ func (c *Coordinator) deleting(req *kmsg.OffsetDeleteRequest) (*partition, *grou
 	switch {
 	case code != protocol.None:
 		return nil, nil, code
-	case g == nil:
+	case g == nil || g.noOffsets():
 		return nil, nil, protocol.GroupIdNotFound
 	case g.other == nil && g.state != Empty && g.protocolType != consumerType:
 		return nil, nil, protocol.NonEmptyGroup
@@ -267,7 +267,7 @@ func (g *group) expireOffsets(r *removal) (all bool) {
 		g.protocolType == consumerType && g.topicsKnown && g.state == Stable
 	waits := len(g.pending) + len(g.offsets.pending) + g.home.opened[g.name] // for a join, or the end of a transaction
 	all = g.isEmpty() && waits == 0 && (g.other == nil || !g.other.busy())
-	all = all && (g.plugged == nil || !g.plugged.kind.Stays)
+	all = all && !g.noOffsets()
 	r.offsets(g, func(topic string, n int32, s *slot) bool {
 		if s.inFlight > 0 || g.offsets.pending[place{topic, n}] != nil {
 			return false

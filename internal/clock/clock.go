@@ -65,3 +65,7 @@ func anchor() (time.Time, Instant) {
 	}
 	return time.Now(), Instant(ts.Nano())
 }
+
+// Within says whether less than span has passed since a time of the wall clock, all in milliseconds. A time
+// that has yet to come is not recent: the clock was set back, and a pause must not last until it is there again.
+func Within(wall, since, span int64) bool { return since <= wall && wall-since < span }

@@ -323,8 +323,8 @@ func (t *Turn) Remove(ids ...string) {
 			t.drop(record.KindRegex, regex)
 		}
 	}
-	if g.joined == 0 { // the next one need not wait for the interval (KAFKA-20442)
-		t.drop(record.KindTargetEpoch, "")
+	if g.joined == 0 && g.target != nil { // the next one need not wait for the interval (KAFKA-20442)
+		t.set(record.KindTargetEpoch, "", &record.TargetEpoch{Epoch: g.target.Epoch})
 	}
 	t.follow(true)
 }

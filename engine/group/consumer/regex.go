@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"millrace/engine/group/record"
+	"millrace/internal/clock"
 	"millrace/protocol"
 )
 
@@ -40,10 +41,11 @@ func (t *Turn) regexChanged(c Client, was, wants string) (changed bool) {
 		}
 		changed = wants == "" || g.regexes[wants] != nil
 	}
-	if len(g.patterns) == 0 || g.matching != nil || g.matched > 0 && t.Now <= g.matched+matchPause {
+	if len(g.patterns) == 0 || g.matching != nil || g.matched > 0 && clock.Within(t.Now, g.matched, matchPause+1) {
 		return changed
 	}
-	if len(g.regexes) == len(g.patterns) && g.matchedAt >= t.Catalog.Version && t.Now <= g.matched+t.RegexRefresh {
+	if len(g.regexes) == len(g.patterns) && g.matchedAt >= t.Catalog.Version &&
+		clock.Within(t.Now, g.matched, t.RegexRefresh+1) {
 		return changed
 	}
 	t.Match = &MatchJob{regexes: sorted(g.patterns), catalog: t.Catalog, describes: c.Describes, at: t.Now}

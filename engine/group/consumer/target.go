@@ -7,6 +7,7 @@ import (
 
 	"millrace/engine/group/assign"
 	"millrace/engine/group/record"
+	"millrace/internal/clock"
 )
 
 // subscribed are the topics that somebody reads, in order.
@@ -50,7 +51,7 @@ func (t *Turn) retarget() {
 	if g.Epoch() <= g.TargetEpoch() && g.target != nil || g.assigning != nil || g.joined == 0 {
 		return
 	}
-	if last := g.target; last != nil && last.At > 0 && t.Now < last.At+t.AssignmentInterval {
+	if last := g.target; last != nil && last.At > 0 && clock.Within(t.Now, last.At, t.AssignmentInterval) {
 		return
 	}
 	a, partitions := t.assigning()

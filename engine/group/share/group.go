@@ -43,7 +43,7 @@ func Defaults() Options {
 // Kind is for Options.Kinds of package group.
 func Kind(o Options) group.Kind {
 	return group.Kind{
-		Name: Name, Stays: true, // what it has read is with the share coordinators
+		Name: Name, NoOffsets: true, // what it has read is with the share coordinators
 		Records: []int16{
 			int16(record.KindShareMember), int16(record.KindShareGroupEpoch), int16(record.KindShareTargetEpoch),
 			int16(record.KindShareTarget), int16(record.KindShareCurrent), int16(record.KindShareStates),
@@ -287,5 +287,5 @@ func (g *Group) Subscribes(topic string) bool { return slices.Contains(g.subscri
 // MayCommit is part of group.Members: share groups have no offsets of this kind.
 func (g *Group) MayCommit(group.Commits) protocol.Code { return protocol.GroupIdNotFound }
 
-// MayFetch is part of group.Members.
-func (g *Group) MayFetch(*string, int32, bool) protocol.Code { return protocol.GroupIdNotFound }
+// MayFetch is part of group.Members: who asks hears that there are none.
+func (g *Group) MayFetch(*string, int32, bool) protocol.Code { return protocol.None }

@@ -9,6 +9,7 @@ import (
 	"millrace/engine/group"
 	"millrace/engine/group/assign"
 	"millrace/engine/group/record"
+	"millrace/internal/clock"
 	"millrace/protocol"
 )
 
@@ -222,7 +223,7 @@ func (g *Group) retarget(t *group.Turn, interval int64) {
 	if g.targetEpoch() >= g.Epoch() {
 		return
 	}
-	if last := g.target; last != nil && last.At > 0 && t.Now.Wall < last.At+interval {
+	if last := g.target; last != nil && last.At > 0 && clock.Within(t.Now.Wall, last.At, interval) {
 		return
 	}
 	for _, m := range g.assignment() {

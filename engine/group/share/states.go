@@ -8,6 +8,7 @@ import (
 	"millrace/engine/group"
 	"millrace/engine/group/assign"
 	"millrace/engine/group/record"
+	"millrace/internal/clock"
 	"millrace/protocol"
 )
 
@@ -79,7 +80,7 @@ func (g *Group) begin(t *group.Turn) *Begin {
 			continue
 		}
 		has := now.Initialized
-		if at, begun := g.begun[id]; begun && t.Now.Wall < at+g.o.Retry.Milliseconds() {
+		if at, begun := g.begun[id]; begun && clock.Within(t.Now.Wall, at, g.o.Retry.Milliseconds()) {
 			has = union(has, now.Initializing)
 		}
 		all := record.Named{Topic: id, Name: name}

@@ -45,7 +45,7 @@ func Check(r *Request) *Response {
 	checks := []func(*Request) *refusal{checkTopics, checkUnserved, checkFields, checkEpoch, checkTopology}
 	for _, check := range checks {
 		if no := check(r); no != nil {
-			return refused(r.ResponseKind().(*Response), no)
+			return refused(newResponse(r.Version), no)
 		}
 	}
 	return nil

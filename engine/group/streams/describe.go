@@ -213,18 +213,17 @@ func (g *Group) Subscribes(topic string) bool {
 const commitKnowsEpochs = 9
 
 // MayCommit says whether a member may commit offsets of partitions, all of them or none. With an
-// epoch that is not the newest it may for tasks that it has had since then (KIP-1251). In a transaction
-// the version is -1.
+// epoch that is not the newest it may for tasks that it has had since then (KIP-1251).
 func (g *Group) MayCommit(version int16, id string, epoch int32, topics coord.Topics,
 	partitions iter.Seq2[protocol.TopicID, int32]) protocol.Code {
-	if epoch < 0 && (g.joined == 0 || version < 0 && id == "") {
-		return protocol.None // an administrator, or a producer that does not say whose offsets it has
+	if epoch < 0 && g.joined == 0 {
+		return protocol.None // an administrator
 	}
 	m := g.Member(id)
 	switch {
 	case m == nil:
 		return protocol.UnknownMemberId
-	case version >= 0 && version < commitKnowsEpochs:
+	case version < commitKnowsEpochs:
 		return protocol.UnsupportedVersion
 	}
 	now := m.current()

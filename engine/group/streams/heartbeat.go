@@ -14,7 +14,7 @@ import (
 // Heartbeat serves a StreamsGroupHeartbeat that Check has let pass, of a group that exists or, if
 // the member joins, is to. The response holds when the changes are durable.
 func (t *Turn) Heartbeat(c Client, r *Request) *Response {
-	resp := r.ResponseKind().(*Response)
+	resp := newResponse(r.Version)
 	if r.MemberEpoch < 0 {
 		return t.leave(r, resp)
 	}
@@ -60,6 +60,14 @@ func (t *Turn) Heartbeat(c Client, r *Request) *Response {
 	if isNew { // Kafka forgets what is not in records until there is a group
 		resp.EndpointInformationEpoch, g.endpoints, g.shutdownBy = 0, 0, ""
 	}
+	return resp
+}
+
+// newResponse has a list of statuses that is empty. With a null one a client would keep those that it has, and
+// give up on source topics that have long been there.
+func newResponse(version int16) *Response {
+	resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
+	resp.Version, resp.Status = version, []kmsg.StreamsGroupHeartbeatResponseStatus{}
 	return resp
 }
 

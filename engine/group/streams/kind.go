@@ -122,15 +122,13 @@ func Heartbeat(c Client, r *Request) group.Ask {
 			return resp
 		},
 		Refuse: func(version int16, code protocol.Code) kmsg.Response {
-			resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
-			resp.Version = version
 			why := code.Message()
 			if code == protocol.GroupIdNotFound {
 				if why = "Streams group " + name + " not found."; leaves {
 					why = "Group " + name + " not found."
 				}
 			}
-			return refused(resp, &refusal{code, why})
+			return refused(newResponse(version), &refusal{code, why})
 		},
 	}
 }

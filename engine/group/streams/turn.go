@@ -7,6 +7,7 @@ import (
 	"millrace/engine/coord"
 	"millrace/engine/group/assign"
 	"millrace/engine/group/record"
+	"millrace/internal/clock"
 )
 
 // Client is who sent a request.
@@ -166,7 +167,7 @@ func (t *Turn) retarget() (wait string) {
 		return ""
 	}
 	pause := int64(t.AssignmentInterval) // 0: whatever the clock says
-	if last := g.target; last != nil && last.At > 0 && pause > 0 && t.Now < last.At+pause {
+	if last := g.target; last != nil && last.At > 0 && clock.Within(t.Now, last.At, pause) {
 		return "Assignment delayed due to the configured assignment interval."
 	}
 	j, tasks := &Job{epoch: g.Epoch(), parts: g.plan.parts, standbys: t.Standbys}, 0
