@@ -24,6 +24,8 @@ type shareFetch struct {
 	code     protocol.Code // of the whole request
 	records  int           // that may still come
 	bytes    int
+	least    int // min.bytes, while it waits for them: records are not locked for a fetch that does
+	there    int // of these, in the partitions that this pass has looked at
 	deadline clock.Instant
 	slot     heap.Slot // in shareTable.parked
 	reading  bool
@@ -74,6 +76,9 @@ func (t *shareFetch) begin(c *Core, acks []shareAcks) {
 		t.finish(c)
 		return
 	}
+	if t.req.MinBytes > 1 {
+		t.least = min(int(t.req.MinBytes), t.bytes)
+	}
 	t.pass(c)
 }
 
@@ -87,7 +92,7 @@ func (t *shareFetch) pass(c *Core) {
 		r := &shareRead{
 			session: t.session.ID, group: t.session.Group, member: t.session.Member,
 			most: t.records, each: int(t.req.BatchSize), exact: t.req.ShareAcquireMode == 1, bytes: t.bytes,
-			wait: shareWait{t.session.Member, c.id, t},
+			wait: shareWait{t.session.Member, c.id, t}, lacking: t.least,
 		}
 		home, answered, inLoop := c.id, false, true
 		c.onOwner(tp, func(on *Core, p *partition) {
@@ -104,8 +109,12 @@ func (t *shareFetch) pass(c *Core) {
 			return
 		}
 	}
-	t.reading, t.at = false, 0
+	enough := t.found || t.there >= t.least || t.deadline <= c.now.Mono
+	t.reading, t.at, t.there = false, 0, 0
 	switch {
+	case t.least > 0 && enough && !t.session.Over():
+		t.least = 0
+		t.pass(c)
 	case t.found || t.deadline <= c.now.Mono || t.session.Over():
 		t.read = true
 		t.finish(c)
@@ -119,6 +128,7 @@ func (t *shareFetch) pass(c *Core) {
 
 // got takes what was read of a partition.
 func (t *shareFetch) got(tp protocol.TopicPartition, r *shareRead) {
+	t.there += r.there
 	if r.code == protocol.None && len(r.given) == 0 {
 		return
 	}
@@ -151,7 +161,12 @@ func (t *shareFetch) wake(c *Core) {
 // expire answers the fetches that have waited long enough.
 func (s *shareTable) expire(c *Core) {
 	for s.parked.Next() <= c.now.Mono {
-		if t := s.parked.Pop(); !t.reading {
+		switch t := s.parked.Pop(); {
+		case t.reading:
+		case t.least > 0: // it takes what there is
+			t.least = 0
+			t.pass(c)
+		default:
 			t.read = true
 			t.finish(c)
 		}

@@ -14,11 +14,13 @@ type shareRead struct {
 	most, each    int // records; in one range of the answer
 	exact         bool
 	bytes         int
+	lacking       int       // above 0: nothing is acquired, only so many bytes are looked for
 	wait          shareWait // told when there may be more, if there is nothing
 
 	code  protocol.Code
 	data  []byte
 	given []share.Given
+	there int // of the bytes that were looked for
 }
 
 // Bounds of what is read at once for a share group: it is copied, and only whole batches can be given.
@@ -62,6 +64,10 @@ func (s *sharePart) read(c *Core, r *shareRead, then func(c *Core)) {
 		if !ok || from >= limit {
 			break
 		}
+		if r.lacking > 0 {
+			r.there = s.bytesFrom(c, from, limit, r.lacking)
+			break
+		}
 		most := min(max(2*s.size*r.most, shareReadLeast), shareReadMost, r.bytes)
 		exts, where := s.part.log.Locate(from, limit, most, true, nil)
 		if where == segment.Cold {
@@ -90,6 +96,20 @@ func (s *sharePart) read(c *Core, r *shareRead, then func(c *Core)) {
 		s.wait(r.wait)
 	}
 	then(c)
+}
+
+// bytesFrom is how much the log has from an offset on, up to a bound. Who is so far behind that it is not in
+// memory has no cause to wait.
+func (s *sharePart) bytesFrom(c *Core, from, limit int64, bound int) (n int) {
+	exts, where := s.part.log.Locate(from, limit, bound+c.batchMax(s.part.topic), true, nil)
+	if where == segment.Cold {
+		return bound
+	}
+	for _, e := range exts {
+		n += len(e.Mem)
+		c.pool.Release(e.Buf)
+	}
+	return min(n, bound)
 }
 
 // readCold has storage read. Other members wait meanwhile: they would get the same.
