@@ -172,6 +172,9 @@ func (s *Scope) foreign(v reflect.Value) bool {
 	if v.Kind() != reflect.Struct {
 		return false
 	}
+	if r, is := v.Interface().(kmsg.ListConfigResourcesResponseConfigResource); is {
+		return r.Type != int8(kmsg.ConfigResourceTypeBroker) && !strings.HasPrefix(r.Name, s.Prefix)
+	}
 	for _, name := range []string{"Group", "TransactionalID"} {
 		f := v.FieldByName(name)
 		if f.IsValid() && lists.MatchString(v.Type().Name()) && !strings.HasPrefix(f.String(), s.Prefix) {
