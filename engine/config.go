@@ -73,9 +73,12 @@ type Config struct {
 	FS       vfs.FS
 	Seed     uint64 // of session and member ids; 0 takes a random one
 
+	// Failpoint is told each of Failpoints that a core has reached, when its turn is over; nil: nobody is.
+	Failpoint func(name string)
+
 	entropy [16]byte // of the system, see Start; nothing in a simulation
 
-	snapshotEach int64 // coord.Options.SnapshotEach
+	snapshotEach int64 // coord.Options.SnapshotEach, state.Options.RewriteFrom
 
 	serial bool // storage opens without goroutines: NewSimBroker
 	// Version is the program's, for logs and metrics.

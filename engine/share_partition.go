@@ -12,6 +12,7 @@ import (
 	"millrace/engine/share"
 	"millrace/engine/share/state"
 	"millrace/internal/clock"
+	"millrace/internal/mutant"
 	"millrace/protocol"
 	"millrace/raftmeta"
 	"millrace/raftmeta/configdef"
@@ -294,6 +295,10 @@ func (s *sharePart) acknowledge(c *Core, member string, acks []share.Ack, then f
 	if code != protocol.None {
 		then(c, code)
 		return
+	}
+	if mutant.AckBeforeState {
+		then(c, protocol.None)
+		then = func(*Core, protocol.Code) {}
 	}
 	s.store(c, w, then)
 }

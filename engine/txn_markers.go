@@ -4,6 +4,7 @@ import (
 	"millrace/engine/admin"
 	"millrace/engine/coord"
 	"millrace/engine/txn"
+	"millrace/internal/mutant"
 	"millrace/protocol"
 	"millrace/protocol/batch"
 	"millrace/segment"
@@ -19,6 +20,10 @@ func (c *Core) endTxn(m txn.Marker) {
 	}
 	if p := c.topics.find(markerPartition(m)); p != nil && !c.moves.closes(p.tp) {
 		c.writeMarker(p, m, func(code protocol.Code) { report(c, code) }, nil)
+		return
+	}
+	if mutant.MarkerEarly {
+		c.sendMarker(m, report)
 		return
 	}
 	c.whenDurable(func(c *Core) { c.sendMarker(m, report) })
@@ -68,6 +73,11 @@ func (c *Core) writeMarker(p *partition, m txn.Marker, stored, committed func(co
 			committed(code)
 		}
 	})
+	if p.topic.meta.Name == admin.OffsetsTopic {
+		c.failpoint(stepOffsetsMarker)
+	} else {
+		c.failpoint(stepMarker)
+	}
 	stored(protocol.None)
 }
 

@@ -45,6 +45,7 @@ func newTxnRules(c *Core) *txn.Coordinator {
 		Memory:          int(c.cfg.MemoryBytes/txnMemoryPart) / max(c.cfg.Journals, 1),
 		Topics:          imageTopics{c},
 		Log:             c.log,
+		Entered:         func(s txn.Status) { c.failpoint(s.String()) },
 		Epoch: func(partition int32) int32 {
 			return c.topics.byName[admin.TransactionsTopic].parts[partition].part.epoch
 		},
@@ -127,6 +128,9 @@ func (t *txnCoordinator) enlist(part *partition, id []byte, version int16, v bat
 func (c *Core) ask(e *enlisting) {
 	c.enlistAt(&e.Enlist, func(c *Core, codes []protocol.Code) {
 		for k, then := range e.waits {
+			if mutant.SkipGuard && e.Verify {
+				codes[k] = protocol.None
+			}
 			then(c, txn.ProduceCode(e.version, codes[k]))
 		}
 	})

@@ -32,6 +32,7 @@ const defaultAdmin = "127.0.0.1:9644"
 // against Kafka's list before.
 func (s settings) options() (*options, error) {
 	o := &options{engine: engine.Defaults(), admin: s.text(setAdmin, defaultAdmin)}
+	o.engine.Failpoint = failpoint
 	c := &o.engine
 	insecure := false
 	durability := "fsync"
@@ -247,3 +248,6 @@ func (s settings) listen(o *options, insecure bool) error {
 	}
 	return nil
 }
+
+// failpoint is nil, but in a program that is built for tests: failpoint.go.
+var failpoint func(name string)

@@ -36,6 +36,8 @@ type Options struct {
 	// Epoch is the leader epoch of a partition of __transaction_state, which markers carry as
 	// CoordinatorEpoch. It is asked for when the partition has been loaded.
 	Epoch func(partition int32) int32
+	// Entered is told each state that a transactional id comes to, when its record is stored.
+	Entered func(s Status)
 }
 
 // Defaults returns Kafka's defaults. Topics and Epoch are still to be set.
@@ -48,6 +50,7 @@ func Defaults() Options {
 		Version:         func() int16 { return epochBump },
 		BatchMax:        func() int { return 1048588 },
 		Memory:          64 << 20,
+		Entered:         func(Status) {},
 	}
 }
 

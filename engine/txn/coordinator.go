@@ -162,6 +162,7 @@ func (c *Coordinator) change(t *transaction, next state, then func(protocol.Code
 			return
 		case code == protocol.None:
 			c.become(t, next)
+			c.o.Entered(next.status)
 		case !t.known:
 			t.home.remove(c, t)
 		}

@@ -109,7 +109,12 @@ func (c *Coordinator) fence(t *transaction, end End, then func(protocol.Code)) {
 			return
 		}
 	}
-	c.prepare(t, t.fenced(version, fresh, c.now.Wall), end, then)
+	c.prepare(t, t.fenced(version, fresh, c.now.Wall), end, func(code protocol.Code) {
+		if code == protocol.None {
+			c.o.Entered(PrepareEpochFence) // its record is that of PrepareAbort
+		}
+		then(code)
+	})
 }
 
 // abortPause is how long a transaction that took too long goes on if it could not be aborted.

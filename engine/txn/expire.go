@@ -69,6 +69,7 @@ func (c *Coordinator) bury(p *partition, old []*transaction, tombstones []Record
 			}
 			if code == protocol.None {
 				p.remove(c, t)
+				c.o.Entered(Dead)
 			}
 			c.settled(t)
 		}

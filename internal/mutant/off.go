@@ -82,6 +82,8 @@ const (
 	CommitEarly = false
 	// AssignEarly: a member of a consumer group gets partitions before their owners have given them up.
 	AssignEarly = false
+	// AckBeforeState: a member of a share group hears that its acknowledgement holds before that is stored.
+	AckBeforeState = false
 	// FreeEarly: what a send without a copy has sent is given back before the kernel has let go of it.
 	FreeEarly = false
 )
@@ -98,6 +100,10 @@ const (
 	DecideEarly = false
 	// EnlistEarly: another core stores a batch of a transaction that is not durably open.
 	EnlistEarly = false
+	// SkipGuard: a batch of the older protocol opens a transaction that its coordinator does not have.
+	SkipGuard = false
+	// MarkerEarly: another core gets a marker before the end of its transaction is durably decided.
+	MarkerEarly = false
 	// CompleteEarly: a transaction is complete when its markers are sent.
 	CompleteEarly = false
 	// SaveAborted: a coordinator's snapshot has what aborted transactions wrote.

@@ -16,6 +16,7 @@ var (
 	StableIsHigh, EvictOpen, ForgetAborts                  bool
 	DecideEarly, CompleteEarly, ForgetDecided              bool
 	EnlistEarly, SaveAborted, AssignEarly                  bool
+	SkipGuard, MarkerEarly, AckBeforeState                 bool
 )
 
 // Mutant is one wrong variant.
@@ -43,6 +44,7 @@ var All = []Mutant{
 	{"enlist-early", &EnlistEarly},
 	{"complete-early", &CompleteEarly}, {"forget-decided", &ForgetDecided},
 	{"save-aborted", &SaveAborted}, {"assign-early", &AssignEarly},
+	{"skip-guard", &SkipGuard}, {"marker-before-prepare", &MarkerEarly}, {"ack-before-state", &AckBeforeState},
 }
 
 // Use switches m on, and all others off.
