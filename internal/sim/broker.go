@@ -66,6 +66,7 @@ type brokerRun struct {
 	also       []string // further directories for partitions
 	apart      string   // directory of the journals, "": in dataDir
 	weak       bool     // what was acknowledged may be gone: durability write, and a power loss
+	losses     int      // times that it was so
 	clean      bool     // the last life ended cleanly
 	drift      int64    // of the wall clock, by jumps
 
@@ -96,7 +97,8 @@ type brokerRun struct {
 	others    []*simOther
 	churns    []*simChurn
 	members   []*simMember
-	heartbeat *simGroup // of the consumer protocol; nil: there is none
+	beating   []*simGroup // of the consumer and the streams protocol
+	shares    *shareGroup // nil: there is none
 	trimmers  []*simTrimmer
 	greedy    []*simGreedy
 	ledger    *ledger // nil: there are no transactions
@@ -104,6 +106,9 @@ type brokerRun struct {
 	auditor   *simAuditor // who reads all of the ledger
 	moves     *rand.Rand  // chance of moves between cores; nil: there are none
 	little    *rand.Rand  // chance of what little memory brings; nil: cores have enough
+
+	movedAt map[protocol.TopicPartition]clock.Instant // when a partition's last move ended; Never: it has not
+	reached map[string]int                            // failpoints, in this life
 }
 
 // dataTopic is a topic whose records are followed. It is never deleted.
@@ -236,6 +241,7 @@ func (b *brokerRun) found() {
 	create("__consumer_offsets", 4, raftmeta.Config{Name: "cleanup.policy", Value: "compact"},
 		raftmeta.Config{Name: "segment.bytes", Value: fmt.Sprint(4 << (10 + b.rng.IntN(8)))})
 	b.ledger = newLedger(b, create)
+	b.shares = newShareGroup(b, create, propose)
 	b.image = q.Image()
 	var dir protocol.TopicID
 	dir[0] = 7
@@ -272,7 +278,8 @@ func (b *brokerRun) config() engine.Config {
 	cfg.JournalDir = b.apart
 	cfg.Static = map[string]string{"log.cleaner.backoff.ms": "100",
 		"log.cleaner.threads": fmt.Sprint(1 + b.rng.IntN(2))}
-	maps.Copy(cfg.Static, heartbeats)
+	maps.Copy(cfg.Static, groupSettings())
+	cfg.Failpoint = func(name string) { b.reached[name]++ }
 	cfg.Log = slog.New(slog.DiscardHandler)
 	cfg.Seed = b.rng.Uint64() | 1
 	cfg.MemoryBytes = int64(cfg.Cores) * (48 << 20)
@@ -291,6 +298,7 @@ func (b *brokerRun) config() engine.Config {
 func (b *brokerRun) open() {
 	cut := b.rng.IntN(4) == 0
 	for {
+		b.movedAt, b.reached = map[protocol.TopicPartition]clock.Instant{}, map[string]int{}
 		b.cfg = b.config()
 		b.lfd = b.w.Net.Listen()
 		b.quorum = &quorum{b: b, now: true}

@@ -24,6 +24,10 @@ func (b *brokerRun) live() {
 		b.soon(b.setClock)
 	}
 	b.moveAbout()
+	if b.ledger != nil && b.rng.IntN(3) == 0 {
+		b.dieAtFailpoint(2 * events)
+		return
+	}
 	switch b.rng.IntN(7) {
 	case 0:
 		b.run(events, never)
@@ -192,6 +196,10 @@ func (b *brokerRun) finish() {
 	if b.ledger != nil {
 		b.settle()
 	}
+	if b.shares != nil {
+		b.drainShares()
+	}
+	b.reload()
 	b.leave()
 	b.stop()
 }

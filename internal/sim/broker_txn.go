@@ -1,12 +1,12 @@
 package sim
 
 import (
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/engine"
 	"millrace/protocol"
 )
 
@@ -57,18 +57,26 @@ func (b *brokerRun) settle() {
 		b.check(l.term > 0 || before[i].input == l.taken[i], "%s has taken %d inputs, its offset is %d", l.idOf(i),
 			l.taken[i], before[i].input)
 	}
+}
+
+// dieAtFailpoint ends a life in the middle of a transaction's way, if it comes there within so many events.
+// Some clients end with it, so that nobody repeats what the broker may have forgotten.
+func (b *brokerRun) dieAtFailpoint(events int) {
+	names := engine.Failpoints()
+	// A durable marker is the moment at which the journals of two cores must agree.
+	name, times := "Marker/durable", 1+b.rng.IntN(8)
 	if b.rng.IntN(2) == 0 {
-		return
+		name = names[b.rng.IntN(len(names))]
 	}
-	b.stop()
-	b.crash(b.rng.IntN(2) == 0)
-	term := l.term
-	b.open()
-	if l.term > term {
-		return // a power loss under durability write
+	if b.run(events, func() bool { return b.reached[name] >= times }) {
+		b.w.Tally[Failpoints]++
 	}
-	after := b.inquire()
-	b.check(slices.Equal(before, after), "transactional ids before a start and after it:\n%+v\n%+v", before, after)
+	b.crash(b.rng.IntN(4) > 0)
+	for _, c := range b.txns {
+		if b.rng.IntN(4) > 0 {
+			c.lose()
+		}
+	}
 }
 
 // standing is what the broker says of a transactional id at rest.
@@ -83,6 +91,9 @@ type standing struct {
 
 // inquire asks for all of them, until none has anything to do any more.
 func (b *brokerRun) inquire() []standing {
+	if b.ledger == nil {
+		return nil
+	}
 	var all []standing
 	var who *link
 	ask := func() {}

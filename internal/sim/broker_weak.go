@@ -39,10 +39,7 @@ func (b *brokerRun) groups() (all []*simGroup) {
 	if len(b.members) > 0 {
 		all = append(all, b.members[0].g)
 	}
-	if b.heartbeat != nil {
-		all = append(all, b.heartbeat)
-	}
-	return all
+	return append(all, b.beating...)
 }
 
 func (b *brokerRun) eachPart(do func(p *dataPart)) {
@@ -70,6 +67,7 @@ func (b *brokerRun) marks(id protocol.TopicID, index int32) segment.Marks {
 // forget takes out of the model what is gone. Nobody can know whether what was under way
 // then has been stored: it is not sent again.
 func (b *brokerRun) forget() {
+	b.losses++
 	b.eachPart(func(p *dataPart) { p.cut(b, b.marks(p.topic.id, p.index).End) })
 	for _, p := range b.keyed.parts {
 		p.cut(b, b.marks(b.keyed.id, p.index).End)
@@ -79,6 +77,9 @@ func (b *brokerRun) forget() {
 		for _, c := range b.txns {
 			c.lose()
 		}
+	}
+	if b.shares != nil {
+		b.shares.forget()
 	}
 	for _, p := range b.producers {
 		p.forget()

@@ -24,6 +24,8 @@ type simHeartbeater struct {
 	mine  []int32
 	at    map[int32]int64 // offsets of mine, once they are known
 	told  bool            // the broker knows what it has
+
+	standby []int32 // tasks, in a streams group
 }
 
 // holder is who has a partition of such a group, and until when at least: nobody else may get it before.
@@ -35,25 +37,44 @@ type holder struct {
 // heartbeatSession is how long a member may be silent.
 const heartbeatSession = 2 * time.Second
 
-// heartbeats are what members of such groups do within the seconds that a run lasts.
-var heartbeats = map[string]string{
-	"group.consumer.min.session.timeout.ms": "1000", "group.consumer.session.timeout.ms": "2000",
-	"group.consumer.min.heartbeat.interval.ms": "10", "group.consumer.heartbeat.interval.ms": "20",
-	"group.consumer.assignment.interval.ms": "20",
+// groupSettings let groups do within the seconds that a run lasts what else takes minutes.
+func groupSettings() map[string]string {
+	set := map[string]string{
+		"group.streams.initial.rebalance.delay.ms": "10", "group.streams.num.standby.replicas": "1",
+		"group.share.min.record.lock.duration.ms": "1000", "group.share.record.lock.duration.ms": "1000",
+		"group.share.max.delivery.count.limit": "25", "group.share.initialize.retry.interval.ms": "500",
+		"share.coordinator.snapshot.update.records.per.snapshot": "10",
+		"share.coordinator.state.topic.prune.interval.ms":        "100",
+	}
+	for _, kind := range []string{"group.consumer.", "group.streams.", "group.share."} {
+		set[kind+"min.session.timeout.ms"], set[kind+"session.timeout.ms"] = "1000", "2000"
+		set[kind+"min.heartbeat.interval.ms"], set[kind+"heartbeat.interval.ms"] = "10", "20"
+		set[kind+"assignment.interval.ms"] = "20"
+	}
+	return set
 }
 
-// newHeartbeaters makes the members of one group, in every second run.
+// Names of the groups whose members are led by heartbeats.
+const (
+	consumerGroup = "heartbeaters"
+	streamsGroup  = "streams"
+)
+
+// newHeartbeaters makes the members of these groups, each in every second run.
 func newHeartbeaters(b *brokerRun) {
 	rng := rand.New(rand.NewPCG(b.o.Seed, 0x6b6970383438))
-	if rng.IntN(2) == 0 {
-		return
-	}
-	b.heartbeat = newGroup(b)
-	b.heartbeat.name, b.heartbeat.holders = "heartbeaters", map[int32]holder{}
-	for range 1 + rng.IntN(4) {
-		m := &simHeartbeater{b: b, g: b.heartbeat}
-		m.begin()
-		m.link = newLink(b, m.beat, nil)
+	for _, name := range []string{consumerGroup, streamsGroup} {
+		if rng.IntN(2) == 0 {
+			continue
+		}
+		g := newGroup(b)
+		g.name, g.holders = name, map[int32]holder{}
+		b.beating = append(b.beating, g)
+		for range 1 + rng.IntN(4) {
+			m := &simHeartbeater{b: b, g: g}
+			m.begin()
+			m.link = newLink(b, m.beat, nil)
+		}
 	}
 }
 
@@ -103,13 +124,17 @@ func (m *simHeartbeater) beat() {
 	if b.ending {
 		return
 	}
+	if m.g.name == streamsGroup {
+		m.beatStreams()
+		return
+	}
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	req.SetVersion(1)
 	req.Group, req.MemberID, req.MemberEpoch, req.RebalanceTimeoutMillis = m.g.name, m.id, m.epoch, -1
 	if m.epoch == 0 {
 		req.RebalanceTimeoutMillis, req.SubscribedTopicNames = 60_000, []string{m.g.topic.name}
 	}
-	if m.epoch == 0 || !m.told && m.epoch > 0 {
+	if m.tells() {
 		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		if len(m.mine) > 0 {
 			req.Topics = append(req.Topics,
@@ -119,17 +144,20 @@ func (m *simHeartbeater) beat() {
 	sent := b.w.now.Mono
 	m.link.ask(req, func(r kmsg.Response) {
 		resp := r.(*kmsg.ConsumerGroupHeartbeatResponse)
-		if m.passes("heartbeat", protocol.Code(resp.ErrorCode)) {
-			if m.epoch < 0 {
-				m.begin()
-			} else {
-				m.told = m.told || req.Topics != nil
-				m.assigned(resp, sent)
+		a := beatAnswer{code: protocol.Code(resp.ErrorCode), epoch: resp.MemberEpoch, sent: sent,
+			told: req.Topics != nil, assigns: resp.Assignment != nil}
+		if a.assigns {
+			for _, t := range resp.Assignment.Topics {
+				b.check(protocol.TopicID(t.TopicID) == m.g.topic.id, "%s is assigned topic %v", m.id, t.TopicID)
+				a.parts = append(a.parts, t.Partitions...)
 			}
 		}
-		m.soon()
+		m.answered(a, Handed)
 	})
 }
+
+// tells says whether the next heartbeat has to say what the member has.
+func (m *simHeartbeater) tells() bool { return m.epoch == 0 || !m.told && m.epoch > 0 }
 
 // passes says whether a request was served.
 func (m *simHeartbeater) passes(what string, code protocol.Code) bool {
@@ -146,17 +174,30 @@ func (m *simHeartbeater) passes(what string, code protocol.Code) bool {
 	return false
 }
 
-// assigned takes the answer to a heartbeat.
-func (m *simHeartbeater) assigned(r *kmsg.ConsumerGroupHeartbeatResponse, sent clock.Instant) {
-	b := m.b
-	b.check(r.MemberEpoch >= m.epoch, "%s: its epoch goes from %d to %d", m.id, m.epoch, r.MemberEpoch)
-	m.epoch = r.MemberEpoch
-	if r.Assignment != nil {
-		var now []int32
-		for _, t := range r.Assignment.Topics {
-			b.check(protocol.TopicID(t.TopicID) == m.g.topic.id, "%s is assigned topic %v", m.id, t.TopicID)
-			now = append(now, t.Partitions...)
-		}
+// beatAnswer is the answer to a heartbeat of either protocol.
+type beatAnswer struct {
+	code    protocol.Code
+	epoch   int32
+	sent    clock.Instant
+	told    bool // the request said what the member has
+	assigns bool // the answer says what it is to have:
+	parts   []int32
+}
+
+// answered takes one, and counts the partitions that are new.
+func (m *simHeartbeater) answered(a beatAnswer, got Counter) {
+	b, now := m.b, a.parts
+	defer m.soon()
+	if !m.passes("heartbeat", a.code) {
+		return
+	}
+	if m.epoch < 0 {
+		m.begin()
+		return
+	}
+	b.check(a.epoch >= m.epoch, "%s: its epoch goes from %d to %d", m.id, m.epoch, a.epoch)
+	m.epoch, m.told = a.epoch, m.told || a.told
+	if a.assigns {
 		m.drop(slices.DeleteFunc(slices.Clone(m.mine), func(p int32) bool { return slices.Contains(now, p) }))
 		for _, p := range now {
 			if slices.Contains(m.mine, p) {
@@ -166,11 +207,11 @@ func (m *simHeartbeater) assigned(r *kmsg.ConsumerGroupHeartbeatResponse, sent c
 			b.check(!taken || h.id == m.id || b.w.now.Mono >= h.until,
 				"partition %d is assigned to %s in epoch %d, %s has it", p, m.id, m.epoch, h.id)
 			m.mine = append(m.mine, p)
-			b.w.Tally[Handed]++
+			b.w.Tally[got]++
 		}
 	}
 	for _, p := range m.mine {
-		m.g.holders[p] = holder{m.id, sent.Add(heartbeatSession)}
+		m.g.holders[p] = holder{m.id, a.sent.Add(heartbeatSession)}
 	}
 }
 

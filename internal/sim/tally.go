@@ -36,6 +36,12 @@ const (
 	Commits
 	Assigned
 	Handed // partitions that members of the consumer protocol got
+	Tasks  // active ones that members of streams groups got
+	Standbys
+	Shared // records that members of share groups got
+	Redelivered
+	Settled  // accepted or rejected, and confirmed
+	Reloaded // groups that were the same after a start
 	Topics
 	Trims // DeleteRecords
 	Grown // partitions added
@@ -52,6 +58,7 @@ const (
 	// Ends of lives.
 	PowerLosses
 	Kills
+	Failpoints // lives that ended at one
 	CleanStops
 	RecoveryCuts   // power lost in a recovery
 	RecoveryErrors // a recovery refused because of an I/O error, and repeated
@@ -105,12 +112,16 @@ var counterNames = [numCounters]string{
 	"batches produced", "batches acknowledged to clients", "batches sent again", "records consumed",
 	"offset commits", "assignments",
 	"partitions given to members of the consumer protocol",
+	"active tasks given to members of streams groups", "standby tasks",
+	"records delivered to share groups", "of them, not for the first time", "of them, settled for good",
+	"groups compared before a start and after it",
 	"topics created", "record deletions", "partitions added",
 	"partitions moved to another core", "moves called off",
 	"transactions ended", "transactional clients fenced", "answers held against the log of transactions",
 	"connections", "rubbish requests", "batches acknowledged to greedy clients",
 	"looks at a core whose memory was short",
-	"power losses", "kills", "clean stops", "power losses in recovery", "I/O errors in recovery",
+	"power losses", "kills", "of these, at a failpoint of transactions",
+	"clean stops", "power losses in recovery", "I/O errors in recovery",
 	"short transfers", "interrupted ops", "slow events", "disk hiccups", "writes torn by a crash",
 	"sectors lost", "directory entries lost", "batches lost before their acknowledgement",
 	"acknowledged batches that a power loss took (durability write)",
@@ -179,6 +190,7 @@ var Scenarios = []Scenario{
 		Run:  func(seed uint64) (Result, error) { return RunBroker(Broker{Seed: seed}) },
 		Must: []Counter{
 			Produced, Acked, Resent, Consumed, Commits, Assigned, Handed, Topics, Trims, Grown, Moved,
+			Tasks, Standbys, Shared, Redelivered, Settled, Reloaded, Failpoints,
 			Transactions, Fenced, Audited, Garbage, Greedy, Scarce, PowerLosses, Kills, CleanStops,
 			RecoveryCuts, Short, Again, Slow, Hiccups, Torn, Sectors, Entries, Weak, Cleanings, Compacted,
 			JournalErrors, SegmentErrors, Full, Jumps, Cuts, HalfOpen, Stalls, Lent,
