@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,7 +19,7 @@ import (
 	"millrace/bench/process"
 )
 
-// crashes are the ways in which Kafka Streams counts words while its instances and the broker are killed.
+// crashes are the ways in which Kafka Streams counts and joins while its instances and the broker are killed.
 var crashes = []struct{ guarantee, protocol string }{
 	{"at_least_once", "classic"},
 	{"exactly_once_v2", "classic"},
@@ -25,12 +27,12 @@ var crashes = []struct{ guarantee, protocol string }{
 	{"exactly_once_v2", "streams"},
 }
 
-// streamsCrashes runs two instances of streams/Counter.java in processes of their own. One is killed, then
-// the broker, then the instance starts again, while lines are written all the time.
+// streamsCrashes runs two instances of streams/Application.java in processes of their own. One is killed, then
+// the broker, then the other; the first starts again without its state. Records are written all the time.
 func (c *campaign) streamsCrashes(ctx context.Context) {
-	classes := filepath.Join(c.tools.cache, "counter")
+	classes := filepath.Join(c.tools.cache, "application")
 	if err := run(ctx, ".", "javac", "-cp", c.tools.streams+"/*:"+c.tools.jars.Classpath(), "-d", classes,
-		filepath.Join(c.tools.repo, "test/compat/streams/Counter.java")); err != nil {
+		filepath.Join(c.tools.repo, "test/compat/streams/Application.java")); err != nil {
 		c.verdict("streams-crash", "javac", err, 0)
 		return
 	}
@@ -38,11 +40,11 @@ func (c *campaign) streamsCrashes(ctx context.Context) {
 		t := &tally{c: c, way: way.guarantee + " " + way.protocol, protocol: way.protocol}
 		t.want, t.got = map[string]int{}, map[string][]int{}
 		t.prefix = fmt.Sprintf("%scrash-%s-%s", c.stamp, way.protocol, way.guarantee)
+		t.join, t.states = newJoin(t.prefix), filepath.Join(filepath.Dir(c.fixture), t.prefix)
 		t.instance = func(name string) (*process.Process, error) {
 			cmd := exec.Command("java", "-XX:TieredStopAtLevel=1", "-Xmx256m", c.tools.jars.Logging(),
-				"-cp", classes+":"+c.tools.streams+"/*:"+c.tools.jars.Classpath(), "Counter",
-				c.broker.addr, t.prefix,
-				filepath.Join(filepath.Dir(c.fixture), t.prefix, name), way.guarantee, way.protocol)
+				"-cp", classes+":"+c.tools.streams+"/*:"+c.tools.jars.Classpath(), "Application",
+				c.broker.addr, t.prefix, filepath.Join(t.states, name), way.guarantee, way.protocol)
 			return process.Start(cmd, filepath.Join(c.logs, t.prefix+"-"+name+".log"))
 		}
 		_ = c.judge("streams-crash", t.way, func() error { return t.story(ctx) })
@@ -55,6 +57,8 @@ type tally struct {
 	way      string
 	protocol string
 	prefix   string
+	states   string // directory of the instances' state directories
+	join     *join
 	instance func(name string) (*process.Process, error)
 	client   *kgo.Client
 	lock     sync.Mutex
@@ -66,11 +70,13 @@ type tally struct {
 func (t *tally) story(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, 4*time.Minute)
 	defer cancel()
-	topics := map[string]int32{t.prefix + ".lines": 4, t.prefix + ".counts": 4}
+	topics := map[string]int32{t.prefix + ".lines": 4, t.prefix + ".counts": 4,
+		t.prefix + ".left": 2, t.prefix + ".right": 2, t.prefix + ".pairs": 2}
 	if err := createTopics(ctx, t.c.broker.addr, topics); err != nil {
 		return err
 	}
-	t.client, err = kgo.NewClient(kgo.SeedBrokers(t.c.broker.addr), kgo.ConsumeTopics(t.prefix+".counts"),
+	t.client, err = kgo.NewClient(kgo.SeedBrokers(t.c.broker.addr),
+		kgo.ConsumeTopics(t.prefix+".counts", t.prefix+".pairs"),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RecordDeliveryTimeout(2*time.Minute))
 	if err != nil {
 		return err
@@ -94,7 +100,8 @@ func (t *tally) story(ctx context.Context) (err error) {
 		start("one"), start("two"), t.more(ctx, 2000), t.typed(ctx),
 		func() error { running["one"].Kill(); return nil }, t.more(ctx, 4000),
 		t.restart(ctx), t.more(ctx, 4000),
-		start("one"), t.more(ctx, 4000),
+		func() error { running["two"].Kill(); return os.RemoveAll(t.states) },
+		start("one"), func() error { return restored(ctx, running["one"]) }, t.more(ctx, 4000),
 		func() error { stop(); return <-written },
 		func() error { return t.await(ctx, t.complete) },
 	} {
@@ -102,12 +109,21 @@ func (t *tally) story(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	for name, p := range running {
-		if !p.Alive() {
-			return fmt.Errorf("instance %s has ended: %s", name, p.LastWords())
-		}
+	if p := running["one"]; !p.Alive() {
+		return fmt.Errorf("the instance has ended: %s", p.LastWords())
 	}
 	return t.judge()
+}
+
+// restored waits until an instance says that it has read all its stores back from their changelogs.
+func restored(ctx context.Context, p *process.Process) error {
+	for _, store := range []string{"words", "pairs-this-join-store", "pairs-other-join-store"} {
+		said := regexp.MustCompile(`restored [1-9]\d* records of ` + store)
+		if _, err := p.Await(ctx, said, 100*time.Second); err != nil {
+			return fmt.Errorf("the store %s is not restored: %w", store, err)
+		}
+	}
+	return nil
 }
 
 // typed asserts that the group is of the protocol's type.
@@ -150,14 +166,16 @@ func (t *tally) write(ctx context.Context) error {
 		t.lock.Unlock()
 		line := kgo.KeyStringRecord(fmt.Sprint(i), strings.Join(words, " "))
 		line.Topic = t.prefix + ".lines"
-		t.client.Produce(context.Background(), line, func(_ *kgo.Record, err error) {
-			if err != nil {
-				select {
-				case failed <- err:
-				default:
+		for _, record := range append(t.join.next(), line) {
+			t.client.Produce(context.Background(), record, func(_ *kgo.Record, err error) {
+				if err != nil {
+					select {
+					case failed <- err:
+					default:
+					}
 				}
-			}
-		})
+			})
+		}
 		time.Sleep(5 * time.Millisecond)
 	}
 	if err := t.client.Flush(context.Background()); err != nil {
@@ -194,6 +212,10 @@ func (t *tally) await(ctx context.Context, open func() string) error {
 		}
 		poll, stop := context.WithTimeout(limit, time.Second)
 		t.client.PollFetches(poll).EachRecord(func(r *kgo.Record) {
+			if r.Topic == t.prefix+".pairs" {
+				t.join.got[string(r.Value)]++
+				return
+			}
 			n, _ := strconv.Atoi(string(r.Value))
 			t.got[string(r.Key)] = append(t.got[string(r.Key)], n)
 			t.seen++
@@ -203,7 +225,7 @@ func (t *tally) await(ctx context.Context, open func() string) error {
 	return nil
 }
 
-// complete says what is not counted yet.
+// complete says what has not come out yet.
 func (t *tally) complete() string {
 	open, example := 0, ""
 	for word, n := range t.want {
@@ -213,7 +235,7 @@ func (t *tally) complete() string {
 		}
 	}
 	if open == 0 {
-		return ""
+		return t.join.missing()
 	}
 	return fmt.Sprintf("%d of %d words are not counted (%s)", open, len(t.want), example)
 }
@@ -221,8 +243,9 @@ func (t *tally) complete() string {
 // judge compares all that came out. Exactly once: each word is counted up, 1 by 1. At least once: words may
 // be counted again, never too seldom.
 func (t *tally) judge() error {
-	if strings.HasPrefix(t.way, "at_least") {
-		return nil // complete has said so
+	once := strings.HasPrefix(t.way, "exactly_once")
+	if err := t.join.judge(once); err != nil || !once {
+		return err // that none is lost, complete has said
 	}
 	for word, all := range t.got {
 		if len(all) != t.want[word] {

@@ -50,7 +50,7 @@ import org.apache.kafka.streams.state.QueryableStoreTypes;
 /**
  * Kafka Streams' word count: state in RocksDB, a compacted changelog, a repartition topic.
  * It stops, loses its state directory, and restores the state from the changelog.
- * At least once; Counter.java does it exactly once, too. Report lines as in python/suite.py.
+ * At least once; Application.java does it exactly once, too. Report lines as in python/suite.py.
  */
 public class WordCount {
     static final String BOOTSTRAP = System.getenv("BOOTSTRAP");
