@@ -6,6 +6,9 @@
 //	go run ./test/txn -n 5 -reader uncommitted      readers that see everything: must fail
 //	go run ./test/txn -n 5 -mutant NAME             a broker that is wrong on purpose (internal/mutant): must fail
 //
+// Millrace dies at each of its failpoints in turn (engine.Failpoints: every state of the coordinator and both kinds
+// of markers, before the record is written and when it is durable), and in between at any moment.
+//
 // Who writes: franz-go with the transactions of Kafka 4 (a new epoch each) and with those before, both at once; bare
 // connections that send requests twice, and Produce and EndTxn of a former transaction late; some transactions are
 // left open. Groups of both protocols read what is committed, and write a record for each with its offset in one

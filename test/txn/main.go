@@ -29,7 +29,7 @@ func main() {
 	flag.IntVar(&o.rounds, "n", 20, "how often the broker is killed")
 	flag.StringVar(&o.io, "io", "both", "uring, epoll, both in alternation")
 	flag.StringVar(&o.broker, "broker", "millrace", "millrace, or kafka: a real Apache Kafka")
-	flag.StringVar(&o.bin, "bin", "", "broker to test; built when empty")
+	flag.StringVar(&o.bin, "bin", "", "broker to test, with the build tag mutants; built when empty")
 	flag.StringVar(&o.mutant, "mutant", "", "test this wrong variant of the broker, which must be caught")
 	flag.StringVar(&o.reader, "reader", "committed", "uncommitted: wrong readers, which must be caught")
 	flag.StringVar(&o.dir, "dir", "", "where to put scratch data; a temporary directory when empty")

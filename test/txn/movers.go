@@ -33,6 +33,7 @@ type mover struct {
 	rng    *rand.Rand
 	places []checker.Place
 	opts   []kgo.Opt
+	leaves int // one of so many transactions is left open
 }
 
 // run goes on with a new client whenever one gives up, or leaves a transaction on purpose.
@@ -71,10 +72,10 @@ func (m *mover) move(cl *kgo.Client) bool {
 		return false
 	}
 	t := list[0].name
-	switch n := m.rng.IntN(200); {
-	case n == 0:
+	switch {
+	case m.rng.IntN(m.leaves) == 0:
 		return false // it is left open
-	case n < 30 || failed.Load():
+	case m.rng.IntN(7) == 0 || failed.Load():
 		return cl.EndTransaction(ctx, kgo.TryAbort) == nil
 	}
 	m.book.end(t, unknown)

@@ -116,9 +116,6 @@ func (t *trial) ends(ctx context.Context, cl *kgo.Client, places []checker.Place
 // grace is what a transaction may take beyond its timeout until it is aborted: coordinators look every 10 s.
 const grace = 10 * time.Second
 
-// slack is for the machine, and for a start of the broker in between.
-const slack = 5 * time.Second
-
 // watch finds last stable offsets that stay where they are while there is more (T4).
 func (t *trial) watch(ctx context.Context, places []checker.Place) {
 	cl := traffic.Dial(t.addr)
@@ -147,7 +144,7 @@ func (t *trial) watch(ctx context.Context, places []checker.Place) {
 				stays[p] = stay{at: stable, since: up}
 				continue
 			}
-			if held := up - s.since; held > timeout+grace+slack && !s.told {
+			if held := up - s.since; held > timeout+grace+t.slack && !s.told {
 				t.finding("held up: the last stable offset of %s/%d is %d since %s, its end is %d",
 					p.Topic, p.Partition, stable, held.Round(time.Second), highs[p])
 				s.told = true

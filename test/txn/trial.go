@@ -1,13 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -15,6 +18,7 @@ import (
 	"millrace/bench/kafka"
 	"millrace/bench/process"
 	"millrace/bench/workspace"
+	"millrace/engine"
 	"millrace/test/checker"
 	"millrace/test/traffic"
 )
@@ -25,10 +29,12 @@ var accounts = traffic.Topic{Name: "accounts", Partitions: 6}
 // trial is one run.
 type trial struct {
 	options
-	addr  string
-	book  *book
-	rng   *rand.Rand
-	start func(ctx context.Context, round int) (*process.Process, error)
+	addr   string
+	book   *book
+	rng    *rand.Rand
+	start  func(ctx context.Context, round int) (*process.Process, error)
+	points []string      // at which it dies, in turn; "": at any moment
+	slack  time.Duration // for a broker that looks at timeouts only now and then, and takes its time to start
 
 	mu     sync.Mutex
 	found  []string
@@ -87,6 +93,7 @@ func (t *trial) choose(ctx context.Context, scratch string) (err error) {
 		}
 		defer w.Remove()
 		jars, err := kafka.Fetch(ctx, filepath.Join(w.Cache, "compat"))
+		t.points, t.slack = []string{""}, 5*time.Second
 		var port int
 		_, _ = fmt.Sscanf(t.addr, "127.0.0.1:%d", &port)
 		t.start = func(ctx context.Context, _ int) (*process.Process, error) {
@@ -102,18 +109,24 @@ func (t *trial) choose(ctx context.Context, scratch string) (err error) {
 		if err := os.Setenv("MILLRACE_MUTANT", t.mutant); err != nil {
 			return err
 		}
-		t.bin, err = process.Build(ctx, scratch, "mutants")
-	} else if t.bin == "" {
-		t.bin, err = process.Build(ctx, scratch, "")
 	}
+	if t.bin == "" {
+		t.bin, err = process.Build(ctx, scratch, "mutants")
+	}
+	t.points = append(engine.Failpoints(), "", "", "") // 23 in all: each meets both engines, and all counts of cores
 	t.start = func(ctx context.Context, round int) (*process.Process, error) {
 		io := t.io
 		if io == "both" {
 			io = []string{"uring", "epoll"}[round%2]
 		}
+		if err := os.Setenv("MILLRACE_FAILPOINT", t.point(round)); err != nil {
+			return nil, err
+		}
 		b, err := process.Serve(ctx, t.bin, filepath.Join(scratch, "data"), "", time.Minute,
 			"--listen", t.addr, "--io", io,
-			"--cores", fmt.Sprint(1+round%3), "--set", "group.initial.rebalance.delay.ms=0")
+			"--cores", fmt.Sprint(1+round%3), "--set", "group.initial.rebalance.delay.ms=0",
+			"--set", "transactional.id.expiration.ms=3000",
+			"--set", "transaction.remove.expired.transaction.cleanup.interval.ms=200")
 		return b.Process, err
 	}
 	return err
@@ -128,10 +141,22 @@ func (t *trial) live(ctx context.Context, round int) error {
 	return err
 }
 
-// kill is kill -9.
-func (t *trial) kill() error {
+// point is the failpoint of a life.
+func (t *trial) point(round int) string {
+	return t.points[(t.seed+uint64(round))%uint64(len(t.points))]
+}
+
+// kill is kill -9: at once, or by the broker itself when it comes to its failpoint.
+func (t *trial) kill(point string) error {
 	if !t.run.Alive() {
 		return errors.New("txn: the broker left by itself\n" + t.run.LastWords())
+	}
+	if point != "" {
+		t.run.Signal(syscall.SIGUSR2)
+		_, err := t.run.Wait(2 * time.Minute)
+		if err != nil || !strings.Contains(t.run.Log(), "killed at the failpoint "+point) {
+			return fmt.Errorf("txn: the broker did not die at %s\n%s", point, t.run.LastWords())
+		}
 	}
 	t.run.Kill()
 	t.mu.Lock()
@@ -149,8 +174,11 @@ func (t *trial) rest(ctx context.Context) error {
 	answering, last := context.WithCancel(ctx)
 	defer last()
 	var writers, others sync.WaitGroup
-	for i := range 4 {
+	for i := range 5 {
 		m := &mover{trial: t, id: i, rng: rand.New(rand.NewPCG(t.seed, uint64(i+1))), places: places}
+		if m.leaves = 200; i == 4 {
+			m.leaves = 5 // so that there are always ids that are new, fenced, timed out and expired
+		}
 		if i%2 == 1 {
 			m.opts = []kgo.Opt{before4()}
 		}
@@ -190,16 +218,18 @@ func (t *trial) deaths(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(time.Duration(t.rng.IntN(2000)) * time.Millisecond):
+		case <-time.After(time.Duration(t.rng.IntN(1000)) * time.Millisecond):
 		}
-		if err := t.kill(); err != nil {
+		point := t.point(round - 1)
+		if err := t.kill(point); err != nil {
 			return err
 		}
 		if err := t.live(ctx, round); err != nil {
 			return err
 		}
 		if t.verbose {
-			fmt.Printf("round %d: %d transactions were committed\n", round, t.book.commits())
+			fmt.Printf("round %d: killed at %s; %d transactions were committed\n", round, cmp.Or(point, "any moment"),
+				t.book.commits())
 		}
 	}
 	return nil
@@ -210,7 +240,7 @@ func (t *trial) judge(ctx context.Context, places []checker.Place, reader *follo
 	cl := traffic.Dial(t.addr)
 	defer cl.Close()
 	var ends map[checker.Place]int64
-	err := traffic.WaitFor(ctx, timeout+grace+slack, "no transaction is open", func() bool {
+	err := traffic.WaitFor(ctx, timeout+grace+t.slack, "no transaction is open", func() bool {
 		highs, err := t.ends(ctx, cl, places, 0)
 		stables, bad := t.ends(ctx, cl, places, 1)
 		ends = highs

@@ -12,7 +12,7 @@ import (
 
 // TestKilled is the short form: two deaths, an engine each. Readers of what is not committed must be caught.
 func TestKilled(t *testing.T) {
-	bin, err := process.Build(t.Context(), t.TempDir(), "")
+	bin, err := process.Build(t.Context(), t.TempDir(), "mutants")
 	if err != nil {
 		t.Fatal(err)
 	}
