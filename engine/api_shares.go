@@ -77,6 +77,9 @@ func (c *Core) shareFetch(rq *request.Request, req *kmsg.ShareFetchRequest) {
 		t.records = 0
 	case share.Initial:
 		c.holdShare(rq, t.session)
+		for _, tp := range add {
+			t.rows.row(tp) // the first answer names all
+		}
 		fallthrough
 	default:
 		t.turn = t.session.Turn()

@@ -31,6 +31,7 @@ type sharePart struct {
 	waits   []shareWait
 	members []shareMember // that may have records
 	wakes   clock.Instant // when locks are looked at
+	stored  bool          // its start is in the state. Until then it is here alone, and a later one would skip records
 	gone    bool
 
 	set    shareSet
@@ -127,7 +128,7 @@ func (s *sharePart) load(c *Core, then func(c *Core, code protocol.Code)) {
 			s.loaded(c, code)
 			return
 		}
-		s.epoch = p.StateEpoch
+		s.epoch, s.stored = p.StateEpoch, p.StartOffset >= 0
 		s.start(c, p.StartOffset, func(c *Core, start int64) {
 			batches := make([]share.Batch, len(p.StateBatches))
 			for i, b := range p.StateBatches {
@@ -255,6 +256,7 @@ func (s *sharePart) store(c *Core, w *share.Write, then func(c *Core, code proto
 			then(c, protocol.NotLeaderOrFollower)
 			return
 		}
+		s.stored = s.stored || code == protocol.None
 		s.rules.Written(c.now.Mono, w.Ticket, code == protocol.None, s.limits(c))
 		s.arm(c)
 		if code == protocol.NotLeaderOrFollower {
@@ -315,7 +317,7 @@ func (s *sharePart) leave(c *Core, session *share.Session) {
 		return
 	}
 	s.store(c, s.rules.Drop(session.Member, s.limits(c)), func(c *Core, _ protocol.Code) {
-		if len(s.members) == 0 {
+		if len(s.members) == 0 && s.stored {
 			s.end(c)
 		}
 	})

@@ -134,6 +134,10 @@ func (p *player) topic(words []string) error {
 	return p.usable(name, int32(partitions))
 }
 
+// coordinatorLag is how much later Kafka's group coordinator may hear of a topic. No request tells when it has
+// without changing a group.
+const coordinatorLag = 30 * time.Millisecond
+
 // usable waits: in Kafka a topic is made before the broker knows of it.
 func (p *player) usable(name string, partitions int32) error {
 	ask := kmsg.NewPtrListOffsetsRequest()
@@ -154,6 +158,7 @@ func (p *player) usable(name string, partitions int32) error {
 			ready = ready && part.ErrorCode == 0
 		}
 		if ready {
+			time.Sleep(coordinatorLag)
 			return nil
 		}
 	}
