@@ -18,8 +18,13 @@ import (
 // toGroup has a rule answer a request on the core that coordinates the group.
 func toGroup[R any](c *Core, rq *request.Request, name string, req R,
 	rule func(g *group.Coordinator, now clock.Now, tok group.Token, req R, out *group.Effects)) {
-	home := c.id
-	c.call(c.groups.coreOf(c, name), func(on *Core) {
+	home, core := c.id, c.groups.coreOf(c, name)
+	if core == home { // spares what the way there and back allocates
+		c.groups.Ask(rq.Answer,
+			func(tok group.Token, out *group.Effects) { rule(c.groups.rules, c.now, tok, req, out) })
+		return
+	}
+	c.call(core, func(on *Core) {
 		on.groups.Ask(func(resp kmsg.Response) {
 			on.call(home, func(*Core) { rq.Answer(resp) })
 		}, func(tok group.Token, out *group.Effects) { rule(on.groups.rules, on.now, tok, req, out) })
@@ -58,6 +63,10 @@ func (c *Core) offsetCommit(rq *request.Request, req *kmsg.OffsetCommitRequest) 
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.OffsetCommitRequestTopic) bool {
 		return len(t.Partitions) == 0 // not answered, as in Kafka
 	})
+	if c.groups.hasTopic() {
+		toGroup(c, rq, req.Group, req, (*group.Coordinator).Commit)
+		return
+	}
 	c.groups.ensureTopic(c, func(c *Core) { toGroup(c, rq, req.Group, req, (*group.Coordinator).Commit) })
 }
 

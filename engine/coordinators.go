@@ -84,9 +84,12 @@ func (co *coordinator) coreOf(c *Core, id string) int {
 	return c.id
 }
 
+// hasTopic says that nobody has to wait for it.
+func (co *coordinator) hasTopic() bool { return co.parts > 0 && !co.asked }
+
 // ensureTopic creates the topic if it is absent, and calls then once its coordinators are ready.
 func (co *coordinator) ensureTopic(c *Core, then func(c *Core)) {
-	if c.topics.byName[co.topic] != nil && !co.asked {
+	if co.hasTopic() {
 		then(c)
 		return
 	}

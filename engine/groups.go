@@ -7,6 +7,7 @@ import (
 	"millrace/engine/group"
 	shares "millrace/engine/group/share"
 	"millrace/protocol"
+	"millrace/raftmeta"
 )
 
 // groupCoordinator coordinates the groups whose partition of __consumer_offsets is on this core.
@@ -14,6 +15,9 @@ type groupCoordinator struct {
 	coordinator
 	rules   *group.Coordinator
 	streams streamsGroups
+
+	interval   time.Duration   // group.consumer.assignment.interval.ms
+	intervalOf *raftmeta.Image // that says so
 }
 
 func (g *groupCoordinator) init(c *Core) {

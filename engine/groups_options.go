@@ -70,8 +70,12 @@ func (c *Core) consumerConfig(name string) (set group.GroupConfig) {
 	set.SessionTimeout = millisOf(own, "consumer.session.timeout.ms")
 	set.HeartbeatInterval = millisOf(own, "consumer.heartbeat.interval.ms")
 	if set.AssignmentInterval = millisOf(own, interval); set.AssignmentInterval == nil {
-		all := time.Duration(c.configs.Int64(c.topics.image, "group."+interval)) * time.Millisecond
-		set.AssignmentInterval = &all
+		g := &c.groups
+		if g.intervalOf != c.topics.image { // every heartbeat asks
+			g.intervalOf = c.topics.image
+			g.interval = time.Duration(c.configs.Int64(c.topics.image, "group."+interval)) * time.Millisecond
+		}
+		set.AssignmentInterval = &g.interval
 	}
 	return set
 }

@@ -60,9 +60,10 @@ func (b *Broker) Snapshot() (*status.Snapshot, error) {
 		parts  []status.Partition
 		groups []status.Group
 		txns   status.Transactions
+		shares map[string][]status.GroupOffset
 	}
 	answers, err := ask(b, func(c *Core) answer {
-		return answer{c.figures(), c.partitionFigures(), c.groupFigures(), c.txnFigures()}
+		return answer{c.figures(), c.partitionFigures(), c.groupFigures(), c.txnFigures(), c.shareOffsets()}
 	}, func(a *answer) { b.threadFigures(&a.core) })
 	if err != nil {
 		return nil, err
@@ -79,6 +80,15 @@ func (b *Broker) Snapshot() (*status.Snapshot, error) {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	slices.SortFunc(s.Groups, func(a, b status.Group) int { return cmp.Compare(a.Name, b.Name) })
+	for i := range s.Groups {
+		g := &s.Groups[i]
+		for j := range answers {
+			g.Offsets = append(g.Offsets, answers[j].shares[g.Name]...)
+		}
+		slices.SortFunc(g.Offsets, func(a, b status.GroupOffset) int {
+			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+		})
+	}
 	b.fillLag(s)
 	return s, nil
 }
@@ -221,7 +231,7 @@ func (b *Broker) fillLag(s *status.Snapshot) {
 				continue
 			}
 			from := max(o.Committed, p.Start)
-			o.Lag = max(0, p.High-from)
+			o.Lag = max(0, p.High-from-o.Settled)
 			o.LagTime = 0
 			if top := b.quorum.Image().Topic(p.Topic); o.Lag > 0 && top != nil {
 				o.LagTime = -1

@@ -1,9 +1,9 @@
 package engine
 
 import (
-	"cmp"
 	"slices"
 
+	"millrace/engine/share/state"
 	"millrace/internal/admin/status"
 )
 
@@ -28,7 +28,15 @@ func (b *Broker) ExplainGroup(name string) (*status.GroupState, error) {
 			answers[i].Offsets = g.Offsets
 		}
 	}
-	return answers[i], nil
+	worst := answers[i].Furthest()
+	if worst == nil || worst.Lag <= 0 {
+		return answers[i], nil
+	}
+	readers, err := ask(b, func(c *Core) []status.GroupMember {
+		return c.groups.rules.Readers(name, worst.Topic, worst.Partition)
+	}, func(*[]status.GroupMember) {})
+	answers[i].Behind = slices.Concat(readers...)
+	return answers[i], err
 }
 
 func (c *Core) groupFigures() []status.Group {
@@ -50,10 +58,18 @@ func (c *Core) groupFigures() []status.Group {
 			})
 		}
 	})
-	for i := range groups {
-		slices.SortFunc(groups[i].Offsets, func(a, b status.GroupOffset) int {
-			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-		})
-	}
 	return groups
+}
+
+// shareOffsets are those of the states on this core, by group. The groups themselves may be on others.
+func (c *Core) shareOffsets() map[string][]status.GroupOffset {
+	all := make(map[string][]status.GroupOffset)
+	c.shares.rules.Each(func(k state.Key, first, settled int64) {
+		if top := c.topics.image.TopicByID(k.Topic); top != nil {
+			all[k.Group] = append(all[k.Group], status.GroupOffset{
+				Topic: top.Name, Partition: k.Partition, Committed: first, Settled: settled, Lag: -1, LagTime: -1,
+			})
+		}
+	})
+	return all
 }

@@ -22,7 +22,11 @@ func Decode(key Key, version int16, body []byte) (kmsg.Request, error) {
 		req = &TxnMarkersRequest{WriteTxnMarkersRequest: markers}
 	}
 	req.SetVersion(version)
-	if err := req.ReadFrom(body); err != nil {
+	read := req.ReadFrom
+	if key == OffsetCommit || key == ConsumerGroupHeartbeat || key == Heartbeat {
+		read = req.(kmsg.UnsafeReadFrom).UnsafeReadFrom // the most frequent ones: their strings lie in the body, too
+	}
+	if err := read(body); err != nil {
 		return nil, fmt.Errorf("%w: %v: %w", ErrMalformed, key, err)
 	}
 	return req, nil

@@ -43,11 +43,14 @@ func (k *Cluster) ApiVersions(rq *request.Request, req *kmsg.ApiVersionsRequest)
 		rq.Answer(resp)
 		return
 	}
-	for key := range protocol.Key(protocol.KeyCount) {
-		if k.Rules[key].Served {
-			resp.ApiKeys = append(resp.ApiKeys, apiRow(key))
+	if k.served == nil {
+		for key := range protocol.Key(protocol.KeyCount) {
+			if k.Rules[key].Served {
+				k.served = append(k.served, apiRow(key))
+			}
 		}
 	}
+	resp.ApiKeys = k.served
 	addFeatures(resp, rq.Version, k.core.Image())
 	rq.Answer(resp)
 }

@@ -66,7 +66,8 @@ type Options struct {
 type Cluster struct {
 	core Core
 	Options
-	pids producerIDs
+	pids   producerIDs
+	served []kmsg.ApiVersionsResponseApiKey // what every new connection asks for
 }
 
 // New makes the Cluster of a core.

@@ -67,6 +67,7 @@ type Runtime struct {
 	machine Machine
 	parts   map[int32]*part // that are this core's
 	out     Effects
+	spare   Effects // carried out: its memory is used again
 	replies map[Token]func(kmsg.Response)
 	token   Token
 	held    []heldAppend // wait for room; in order
@@ -129,7 +130,7 @@ func (r *Runtime) Do(call func(out *Effects)) {
 func (r *Runtime) run() {
 	for len(r.out.Appends)+len(r.out.Replies)+len(r.out.Works) > 0 {
 		out := r.out
-		r.out = Effects{}
+		r.out, r.spare = r.spare, Effects{}
 		for _, a := range out.Appends {
 			if len(r.held) > 0 || !r.append(&a) {
 				r.held = append(r.held, heldAppend{a, r.core.Now().Mono.Add(r.o.AppendTimeout)})
@@ -144,6 +145,9 @@ func (r *Runtime) run() {
 				reply(a.Response)
 			}
 		}
+		clear(out.Appends)
+		clear(out.Replies)
+		r.spare = Effects{Appends: out.Appends[:0], Replies: out.Replies[:0]}
 	}
 	r.arm()
 }
@@ -208,7 +212,10 @@ func (r *Runtime) append(a *Append) bool {
 			r.appended(ticket, protocol.None)
 		}
 		r.grow(p, len(v))
-		r.snapshot()
+		if r.snaps.unseen += int64(len(v)); r.snaps.unseen >= r.o.SnapshotEach/snapshotLeast {
+			r.snaps.unseen = 0
+			r.snapshot()
+		}
 	}
 	return true
 }

@@ -36,6 +36,7 @@ type Snapshot struct {
 // kept is the last record of a key.
 type kept struct {
 	offset int64
+	key    string
 	value  []byte
 }
 
@@ -82,8 +83,8 @@ func (s *Snapshot) set(e Entry) {
 		return
 	}
 	if k == nil {
-		k = new(kept)
-		s.last[string(e.Key)] = k
+		k = &kept{key: string(e.Key)}
+		s.last[k.key] = k
 	}
 	s.size += snapshotRecord + len(e.Key) + len(e.Value)
 	k.offset, k.value = e.Offset, append(k.value[:0], e.Value...)
@@ -96,15 +97,12 @@ func (s *Snapshot) Encode(directory [16]byte) []byte {
 	le.PutUint32(b[40:], uint32(s.Partition))
 	le.PutUint32(b[44:], uint32(len(s.last)))
 	le.PutUint64(b[48:], uint64(s.End))
-	keys := slices.SortedFunc(maps.Keys(s.last), func(x, y string) int {
-		return cmp.Compare(s.last[x].offset, s.last[y].offset)
-	})
-	for _, key := range keys {
-		k := s.last[key]
+	all := slices.SortedFunc(maps.Values(s.last), func(x, y *kept) int { return cmp.Compare(x.offset, y.offset) })
+	for _, k := range all {
 		b = le.AppendUint64(b, uint64(k.offset))
-		b = le.AppendUint32(b, uint32(len(key)))
+		b = le.AppendUint32(b, uint32(len(k.key)))
 		b = le.AppendUint32(b, uint32(len(k.value)))
-		b = append(b, key...)
+		b = append(b, k.key...)
 		b = append(b, k.value...)
 	}
 	return framed.Seal(b, snapshotMagic, snapshotVersion, directory)

@@ -36,6 +36,7 @@ const (
 // snapshots is what a core knows of the making of snapshots: one at a time.
 type snapshots struct {
 	behind  int64 // bytes of log behind them, of all partitions
+	unseen  int64 // of these, appended since all partitions were last looked at
 	of      *part // has one in the making
 	retryAt clock.Instant
 }

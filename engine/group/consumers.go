@@ -95,8 +95,7 @@ func (s *consumers) note(since int) {
 		s.add(r)
 		s.attend(ch.Key)
 		if ch.Key.Kind == record.KindGroupEpoch {
-			s.g.rebalances++
-			s.g.c.rebalances++
+			s.rebalance()
 		}
 	}
 }

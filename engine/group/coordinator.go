@@ -59,10 +59,11 @@ type partition struct {
 type batch struct {
 	ticket Ticket
 	size   int
-	done   []func(protocol.Code)
+	done   func(protocol.Code)
+	also   []func(protocol.Code)
 }
 
-func (b *batch) then(f func(protocol.Code)) { b.done = append(b.done, f) }
+func (b *batch) then(f func(protocol.Code)) { b.also = append(b.also, f) }
 
 // New returns a coordinator that owns no partition yet.
 func New(o Options) *Coordinator {
@@ -116,7 +117,7 @@ func (c *Coordinator) find(group string) (*partition, *group, protocol.Code) {
 // large the engine says.
 func (c *Coordinator) append(p *partition, records []Record, done func(protocol.Code)) *batch {
 	c.lastTicket++
-	b := &batch{ticket: c.lastTicket, done: []func(protocol.Code){done}}
+	b := &batch{ticket: c.lastTicket, done: done}
 	for i := range records {
 		b.size += recordSize(&records[i])
 	}
@@ -134,7 +135,15 @@ const pieceMax = 1 << 20
 // need. each is told of every range of them, done of all: the first code that is not None.
 func (c *Coordinator) appendAll(p *partition, records []Record,
 	each func(from, to int, code protocol.Code), done func(protocol.Code)) {
-	limit, left, result := min(c.o.BatchMax(), pieceMax), 1, protocol.None
+	limit := min(c.o.BatchMax(), pieceMax)
+	if n := len(records); n > 0 && chunk(records, limit) == n { // as nearly always
+		c.append(p, records, func(code protocol.Code) {
+			each(0, n, code)
+			done(code)
+		})
+		return
+	}
+	left, result := 1, protocol.None
 	settle := func(code protocol.Code) {
 		if result == protocol.None {
 			result = code
@@ -179,7 +188,8 @@ func (c *Coordinator) Appended(now clock.Now, t Ticket, code protocol.Code, out 
 	if code != protocol.None {
 		c.notStored(code)
 	}
-	for _, done := range b.done {
+	b.done(code)
+	for _, done := range b.also {
 		done(code)
 	}
 }

@@ -1,6 +1,11 @@
 package group
 
 import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"millrace/engine/group/consumer"
 	"millrace/engine/group/record"
 	"millrace/internal/admin/status"
@@ -21,11 +26,16 @@ func (c *Coordinator) Explain(now clock.Now, name string) *status.GroupState {
 	}
 	if g.other != nil {
 		s.Type, _ = g.other.types()
-		s.State, s.Members, s.Since = g.other.state(), g.other.count(), -1
+		s.State, s.Members = g.other.state(), g.other.count()
 	}
-	if g.consumers != nil {
+	switch {
+	case g.consumers != nil:
 		g.consumers.explain(now, s)
-	} else if g.other == nil {
+		s.Since = g.consumers.unsettledFor(now)
+	case g.plugged != nil:
+		g.plugged.members.Explain(s, func(name string) float64 { return g.plugged.timers[name].until(now) })
+		s.Since = g.plugged.unsettledFor(now)
+	default:
 		g.explain(now, s)
 	}
 	for _, topic := range sortedKeys(g.offsets.topics) {
@@ -46,7 +56,7 @@ func seconds(millis int64) float64 { return float64(max(millis, 0)) / 1000 }
 
 // until is in how many seconds a timer fires, −1: it is not armed.
 func (t *timer) until(now clock.Now) float64 {
-	if t.slot == 0 || t.due == clock.Never {
+	if t == nil || t.slot == 0 || t.due == clock.Never {
 		return -1
 	}
 	return float64(max(t.due-now.Mono, 0)) / 1e9
@@ -97,16 +107,64 @@ func (s *consumers) explain(now clock.Now, to *status.GroupState) {
 			}
 			h.Left = p.step.until(now)
 		}
-		switch {
-		case m.Current != nil && m.Current.State == record.Unrevoked:
-			h.Owes, h.Partitions = "revoke", m.Current.Revoking.Set().Len()
-		case m.Current != nil && m.Current.State == record.Unreleased:
-			h.Owes = "wait"
-		case m.Current == nil || m.Current.Epoch != s.group.TargetEpoch():
-			h.Owes = "heartbeat"
-		default:
-			continue
+		has := cmp.Or(m.Current, &record.Current{})
+		if h.Owes = Owes(has.State, has.Epoch == s.group.TargetEpoch()); h.Owes != "" {
+			h.Partitions = has.Revoking.Set().Len()
+			to.Late = append(to.Late, h)
 		}
-		to.Late = append(to.Late, h)
 	}
+}
+
+// Owes is what a group waits for of a member that heartbeats lead to its target, in the words of
+// status.GroupMember; "": nothing.
+func Owes(state record.State, atTarget bool) string {
+	switch {
+	case state == record.Unrevoked:
+		return "revoke"
+	case state == record.Unreleased:
+		return "wait"
+	case !atTarget:
+		return "heartbeat"
+	}
+	return ""
+}
+
+// unsettledFor is how many seconds ago the rebalance began that is under way, −1: none is.
+func (s *writes) unsettledFor(now clock.Now) float64 {
+	if s.raised == 0 || s.g.isEmpty() || s.g.other.state() == Stable.String() {
+		return -1
+	}
+	return seconds(now.Wall - s.raised)
+}
+
+// Readers are the members of a group that have a partition.
+func (c *Coordinator) Readers(name, topic string, partition int32) (all []status.GroupMember) {
+	switch _, g, _ := c.find(name); {
+	case g == nil:
+	case g.plugged != nil:
+		return g.plugged.members.Readers(topic, partition)
+	case g.consumers != nil:
+		id, _, _ := c.o.Topics.ByName(topic)
+		for _, m := range g.consumers.group.Members() {
+			if m.Current != nil && m.Current.Assigned.Set().Has(id, partition) {
+				all = append(all, status.GroupMember{ID: m.ID, Client: m.Info.ClientID, Host: m.Info.ClientHost})
+			}
+		}
+	case g.protocolType == consumerType:
+		for m := g.first; m != nil; m = m.next {
+			if assigns(m.assignment, topic, partition) {
+				all = append(all, status.GroupMember{ID: m.id, Client: m.client.ID, Host: m.client.Host})
+			}
+		}
+	}
+	return all
+}
+
+// assigns says whether the assignment of a classic consumer has a partition.
+func assigns(assignment []byte, topic string, partition int32) bool {
+	var a kmsg.ConsumerMemberAssignment
+	has := func(t kmsg.ConsumerMemberAssignmentTopic) bool {
+		return t.Topic == topic && slices.Contains(t.Partitions, partition)
+	}
+	return a.ReadFrom(assignment) == nil && slices.ContainsFunc(a.Topics, has)
 }

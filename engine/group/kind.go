@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/internal/admin/status"
 	"millrace/internal/clock"
 	"millrace/protocol"
 )
@@ -41,6 +42,11 @@ type Members interface {
 	Subscribes(topic string) bool // its offsets neither expire then, nor can they be deleted
 	MayCommit(c Commits) protocol.Code
 	MayFetch(member *string, epoch int32, changing bool) protocol.Code
+
+	Epoch() int32 // each new one is a rebalance
+	// Explain adds what the group waits for. left is in how many seconds one of its timers fires, −1: never.
+	Explain(to *status.GroupState, left func(timer string) float64)
+	Readers(topic string, partition int32) []status.GroupMember
 }
 
 // Commits is who commits offsets, and of which partitions.

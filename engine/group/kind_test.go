@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/internal/admin/status"
 	"millrace/protocol"
 )
 
@@ -61,7 +62,10 @@ func (c *club) MayCommit(by Commits) protocol.Code {
 	return protocol.None
 }
 
-func (c *club) MayFetch(*string, int32, bool) protocol.Code { return protocol.None }
+func (c *club) Epoch() int32                                     { return 0 }
+func (c *club) Explain(*status.GroupState, func(string) float64) {}
+func (c *club) Readers(string, int32) []status.GroupMember       { return nil }
+func (c *club) MayFetch(*string, int32, bool) protocol.Code      { return protocol.None }
 
 func sortedSet(m map[string]bool) []string { return sortedKeys(m) }
 

@@ -103,6 +103,7 @@ func (c *Coordinator) found(p *partition, old *group, name string, kind *Kind, m
 	}
 	s := newPlugged(g, kind, members)
 	s.open, s.now, s.fresh, s.was, s.done = true, t, true, old, []func(protocol.Code){done}
+	s.rebalance()
 	if old != nil && old.recorded() {
 		s.add(Record{Key: groupKey(name)})
 	}
@@ -124,8 +125,11 @@ func (g *group) recorded() bool { return g.protocolType != "" || g.generation > 
 // change lets a request change the group. done runs once: with None when that is durable, or else
 // when it is undone.
 func (s *plugged) change(change func(m Members, t *Turn), done func(protocol.Code)) {
-	alone := s.turn()
+	alone, epoch := s.turn(), s.members.Epoch()
 	change(s.members, s.now)
+	if s.members.Epoch() != epoch {
+		s.rebalance()
+	}
 	s.done = append(s.done, done)
 	s.take()
 	if alone {

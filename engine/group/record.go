@@ -22,13 +22,19 @@ const (
 	recordOverhead = 5 + 1 + 10 + 5 + 5 + 5 + 1
 )
 
+// Upper bounds of an offset's key and value beside their strings.
+const (
+	offsetKeyFixed   = 10
+	offsetValueFixed = 48
+)
+
 func recordSize(r *Record) int { return recordOverhead + len(r.Key) + len(r.Value) }
 
 func offsetKey(group, topic string, partition int32) []byte {
 	k := kmsg.OffsetCommitKey{
 		Version: offsetKeyVersion, Group: group, Topic: topic, Partition: partition,
 	}
-	return k.AppendTo(nil)
+	return k.AppendTo(make([]byte, 0, offsetKeyFixed+len(group)+len(topic)))
 }
 
 func groupKey(group string) []byte {
@@ -45,7 +51,8 @@ func offsetRecord(group, topic string, partition int32, c *commit) Record {
 	if c.deadline >= 0 {
 		v.Version = offsetValueWithDeadline
 	}
-	return Record{Key: offsetKey(group, topic, partition), Value: v.AppendTo(nil)}
+	value := v.AppendTo(make([]byte, 0, offsetValueFixed+len(c.metadata)))
+	return Record{Key: offsetKey(group, topic, partition), Value: value}
 }
 
 // emptyRecord is the record of a group that nobody joined yet.

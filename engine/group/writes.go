@@ -21,6 +21,14 @@ type writes struct {
 	done    []func(protocol.Code) // of the turn's requests
 	flying  bool                  // a batch is on its way
 	waiting []deferred            // requests, to be served from the beginning
+	raised  int64                 // when its epoch last was, in milliseconds since 1970; 0: not here
+}
+
+// rebalance notes a new epoch of the group.
+func (s *writes) rebalance() {
+	s.g.rebalances++
+	s.g.c.rebalances++
+	s.raised = s.g.c.now.Wall
 }
 
 // turning is what the rules have to do with turns.
@@ -71,7 +79,11 @@ func (s *writes) add(r Record) {
 }
 
 // cut says that a batch may end here.
-func (s *writes) cut() { s.cuts = append(s.cuts, len(s.records)) }
+func (s *writes) cut() {
+	if len(s.records) > 0 {
+		s.cuts = append(s.cuts, len(s.records))
+	}
+}
 
 // work lets a helper compute something. then takes it, if the group is still there, and when nothing is
 // on its way.

@@ -18,6 +18,8 @@ type Core struct {
 	Seldom *logbuf.Seldom // of Log
 	Now    func() clock.Instant
 	Work   func(run func() any, then func(v any)) // has a helper run something
+
+	frame [4 << 10]byte // in which small answers are encoded
 }
 
 // Request is one request.
@@ -57,12 +59,12 @@ func (rq *Request) Conn() *conn.Conn { return rq.core.Net.Find(rq.to) }
 func (rq *Request) Answer(resp kmsg.Response) {
 	rq.core.Count(rq.Key, errorsOf(resp)...)
 	rq.tellChanges(resp)
-	rq.core.Net.RespondCopy(rq.to, rq.encode(resp))
+	rq.core.Net.RespondCopy(rq.to, rq.encode(rq.core.frame[:0], resp))
 }
 
-func (rq *Request) encode(resp kmsg.Response) []byte {
+func (rq *Request) encode(dst []byte, resp kmsg.Response) []byte {
 	resp.SetVersion(rq.Version)
-	return protocol.Encode(nil, rq.correlation, resp)
+	return protocol.Encode(dst, rq.correlation, resp)
 }
 
 // Many is from how many partitions on an answer is built by a helper: about 100 µs of work.
@@ -81,7 +83,7 @@ func (rq *Request) AnswerFrom(size int, build func() kmsg.Response) {
 	}
 	rq.core.Work(func() any {
 		resp := build()
-		return built{rq.encode(resp), errorsOf(resp)}
+		return built{rq.encode(nil, resp), errorsOf(resp)}
 	}, func(v any) {
 		b := v.(built)
 		rq.core.Count(rq.Key, b.codes...)

@@ -83,6 +83,11 @@ func (t *Turn) Heartbeat(c Client, r *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.
 		}
 		return resp
 	}
+	if m := t.g.Member(r.MemberID); m != nil && t.atRest(c, m, r) {
+		resp.MemberID, resp.MemberEpoch = &m.ID, r.MemberEpoch
+		resp.HeartbeatIntervalMillis = int32(t.HeartbeatInterval)
+		return resp
+	}
 	has := ownedBy(r)
 	id := strings.Clone(r.MemberID)
 	code := t.admit(r, has)
@@ -110,6 +115,16 @@ func (t *Turn) Heartbeat(c Client, r *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.
 		resp.Assignment = answer(now)
 	}
 	return resp
+}
+
+// atRest says that neither the member nor its group has any news for the other, as with nearly all heartbeats.
+func (t *Turn) atRest(c Client, m *Member, r *kmsg.ConsumerGroupHeartbeatRequest) bool {
+	g, now := t.g, m.Current
+	bare := r.InstanceID == nil && r.RackID == nil && r.RebalanceTimeoutMillis == -1 && r.Topics == nil &&
+		r.SubscribedTopicNames == nil && r.SubscribedTopicRegex == nil && r.ServerAssignor == nil
+	return bare && now != nil && now.State == record.Stable && now.Epoch == r.MemberEpoch &&
+		now.Epoch == g.Epoch() && now.Epoch == g.TargetEpoch() && g.seen == t.Catalog.Version && len(g.patterns) == 0 &&
+		m.Info.Classic == nil && m.Info.ClientID == c.ID && m.Info.ClientHost == c.Host
 }
 
 func (t *Turn) had(id string) assign.Assignment {

@@ -167,7 +167,7 @@ func TestTheLastOneLeaves(t *testing.T) {
 	s := newStage(t)
 	s.send(beat("a", Join, nil))
 	s.send(beat("a", Leave, nil))
-	if s.g.State() != Empty || s.g.TargetEpoch() != 0 || s.g.Epoch() != 3 || !s.g.Exists() {
+	if s.g.State() != Empty || s.g.TargetEpoch() != 2 || s.g.Epoch() != 3 || !s.g.Exists() {
 		t.Errorf("%v:\n%s", s.g.State(), image(s.g))
 	}
 	if got := s.send(beat("b", Join, nil)); got.MemberEpoch != 4 || s.partitions(got) != "t0 t1 t2 t3" {

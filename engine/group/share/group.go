@@ -8,6 +8,7 @@ import (
 	"millrace/engine/group"
 	"millrace/engine/group/assign"
 	"millrace/engine/group/record"
+	"millrace/internal/admin/status"
 	"millrace/protocol"
 )
 
@@ -289,3 +290,17 @@ func (g *Group) MayCommit(group.Commits) protocol.Code { return protocol.GroupId
 
 // MayFetch is part of group.Members: who asks hears that there are none.
 func (g *Group) MayFetch(*string, int32, bool) protocol.Code { return protocol.None }
+
+// Explain is part of group.Members: no member has to wait for another.
+func (g *Group) Explain(*status.GroupState, func(string) float64) {}
+
+// Readers is part of group.Members.
+func (g *Group) Readers(topic string, partition int32) (all []status.GroupMember) {
+	id, _, _ := g.o.Topics.ByName(topic)
+	for _, name := range sorted(g.members) {
+		if m := g.members[name]; m.has().Has(id, partition) {
+			all = append(all, status.GroupMember{ID: name, Client: m.info.ClientID, Host: m.info.ClientHost})
+		}
+	}
+	return all
+}

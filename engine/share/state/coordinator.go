@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/coord"
+	"millrace/engine/share"
 	"millrace/internal/clock"
 	"millrace/internal/invariant"
 	"millrace/internal/logbuf"
@@ -262,4 +263,27 @@ func (c *Coordinator) Stats() Stats {
 		s.States += len(p.list)
 	}
 	return s
+}
+
+// Each tells of every state that somebody has read of, in no order: the first record that is not settled, and
+// how many behind it are.
+func (c *Coordinator) Each(tell func(k Key, first, settled int64)) {
+	for _, p := range c.partitions {
+		for _, e := range p.list {
+			if p.loading || !e.known || e.start < 0 {
+				continue
+			}
+			first, settled := e.start, int64(0)
+			for _, b := range e.batches {
+				switch {
+				case b.State == share.Available:
+				case b.First == first:
+					first = b.Last + 1
+				default:
+					settled += b.Last - b.First + 1
+				}
+			}
+			tell(e.key, first, settled)
+		}
+	}
 }

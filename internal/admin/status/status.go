@@ -221,7 +221,8 @@ type Group struct {
 type GroupOffset struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
-	Committed int64   `json:"committed"`
+	Committed int64   `json:"committed"`   // of a share group: the first record that it is not done with
+	Settled   int64   `json:"-"`           // records behind that with which it is
 	Lag       int64   `json:"lag"`         // records up to the high watermark; -1 unknown
 	LagTime   float64 `json:"lag_seconds"` // since the first record not yet read was appended; -1 unknown
 }
@@ -238,6 +239,18 @@ type GroupState struct {
 	Commit     *GroupCommit  `json:"last_commit"`
 	Pending    int           `json:"partitions_in_transactions"`
 	Offsets    []GroupOffset `json:"offsets"`
+	Behind     []GroupMember `json:"behind"`             // who reads the partition that is Furthest
+	Obstacle   string        `json:"obstacle,omitempty"` // why a streams group is not ready
+}
+
+// Furthest is the partition with the most lag, nil if there are no offsets.
+func (s *GroupState) Furthest() (worst *GroupOffset) {
+	for i := range s.Offsets {
+		if o := &s.Offsets[i]; worst == nil || o.Lag > worst.Lag {
+			worst = o
+		}
+	}
+	return worst
 }
 
 // GroupMember is a member that a group waits for. Owes says what for: to "join" again, its "first join",
