@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -28,7 +27,7 @@ type groupRow struct {
 
 // groupStates are Kafka's words.
 var groupStates = []string{"Stable", empty, "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling",
-	dead}
+	"NotReady", dead}
 
 func groupList(a *app) *cobra.Command {
 	var states []string
@@ -141,24 +140,6 @@ func groupDeleteOffsets(a *app) *cobra.Command {
 		sort.Slice(rows, func(i, j int) bool { return rows[i].Name < rows[j].Name })
 		return a.statuses("PARTITION", rows)
 	})
-}
-
-// describeGroup asks the coordinator of one group; dead says that it does not exist.
-func (a *app) describeGroup(ctx context.Context, group string) (*kmsg.DescribeGroupsResponseGroup, error) {
-	req := kmsg.NewPtrDescribeGroupsRequest()
-	req.Groups = []string{group}
-	resp, err := ask[*kmsg.DescribeGroupsResponse](ctx, a, req)
-	if err != nil {
-		return nil, err
-	}
-	if len(resp.Groups) != 1 {
-		return nil, Failed("DescribeGroups: asked for 1 group, got %d", len(resp.Groups))
-	}
-	g := &resp.Groups[0]
-	if g.ErrorCode == kerr.GroupIDNotFound.Code {
-		g.ErrorCode, g.State = 0, dead
-	}
-	return g, refused("group "+group, g.ErrorCode, g.ErrorMessage)
 }
 
 const (

@@ -101,14 +101,14 @@ func (a *app) groupDetail(ctx context.Context, group string) (*groupDetail, erro
 	if err != nil {
 		return nil, err
 	}
-	commits, err := a.committed(ctx, group)
+	commits, lags, err := a.positions(ctx, group, g)
 	if err != nil {
 		return nil, err
 	}
-	if g.State == dead && len(commits) == 0 {
+	if g.state == dead && len(commits) == 0 {
 		return nil, Failed("group %s does not exist", group)
 	}
-	owners := assigned(g)
+	owners := g.owners
 	places := make(map[string][]int32)
 	for at := range commits {
 		places[at.topic] = append(places[at.topic], at.partition)
@@ -123,13 +123,16 @@ func (a *app) groupDetail(ctx context.Context, group string) (*groupDetail, erro
 		return nil, err
 	}
 	d := &groupDetail{
-		Group: group, State: g.State, Balancer: g.Protocol, Members: len(g.Members),
+		Group: group, State: g.state, Balancer: g.balancer, Members: g.members,
 		Coordinator: a.coordinator(ctx, group), Offsets: []lagRow{},
 	}
 	for topic, parts := range places {
 		for _, p := range parts {
 			at := place{topic, p}
 			r := lagOf(at, commits, start[at], end[at], owners[at])
+			if lag, told := lags[at]; told && lag >= 0 {
+				r.Lag = &lag
+			}
 			if r.Lag != nil {
 				d.TotalLag += *r.Lag
 			}

@@ -43,12 +43,15 @@ func explained(name string, s *figures.GroupState) []string {
 		line += " for " + lasting(s.Since)
 	}
 	lines := []string{line + "."}
+	if s.Obstacle != "" {
+		lines = append(lines, "It cannot begin: "+s.Obstacle)
+	}
 	lines = append(lines, rebalancing(s)...)
 	lines = append(lines, lagging(s)...)
 	if c := s.Commit; c != nil {
 		lines = append(lines, fmt.Sprintf("The last commit was %s ago: offset %d of %s/%d.", lasting(c.Ago), c.Offset,
 			c.Topic, c.Partition))
-	} else {
+	} else if s.Type != "share" { // those acknowledge
 		lines = append(lines, "Nothing was ever committed.")
 	}
 	if s.Pending > 0 {
@@ -79,8 +82,7 @@ func rebalancing(s *figures.GroupState) []string {
 			"wait":       "waits for partitions that others have to give back first",
 			"heartbeat":  "has not taken its new assignment yet: it does so by its next heartbeat",
 		}[m.Owes]
-		host := orDash(strings.TrimPrefix(m.Host, "/"))
-		line := fmt.Sprintf("  %s (client %s at %s) %s", m.ID, orDash(m.Client), host, what)
+		line := "  " + who(m) + " " + what
 		if m.Silent >= 1 {
 			line += "; last heard of " + lasting(m.Silent) + " ago"
 		}
@@ -101,13 +103,9 @@ const slow = 60
 // lagging says how far the group is behind, and why as far as it shows.
 func lagging(s *figures.GroupState) []string {
 	var total int64
-	var worst *figures.GroupOffset
+	worst := s.Furthest()
 	for i := range s.Offsets {
-		o := &s.Offsets[i]
-		total += max(o.Lag, 0)
-		if worst == nil || o.Lag > worst.Lag {
-			worst = o
-		}
+		total += max(s.Offsets[i].Lag, 0)
 	}
 	if total == 0 {
 		return []string{"All that is committed is at the end: it does not lag."}
@@ -123,11 +121,21 @@ func lagging(s *figures.GroupState) []string {
 		why = "Nobody is in the group, so nobody reads."
 	case len(s.Late) > 0:
 		why = "While it rebalances, some partitions are not read."
+	case s.Type == "share":
+		why = "Its members acknowledge records more slowly than they come."
 	case s.Commit != nil && s.Commit.Ago > slow:
 		why = "Its members are alive, but have committed nothing for " + lasting(s.Commit.Ago) +
 			": what they do with a record hangs."
 	}
-	return []string{line + ").", why}
+	lines := []string{line + ")."}
+	for _, m := range s.Behind[:min(len(s.Behind), 10)] {
+		lines = append(lines, "That partition is read by "+who(m)+".")
+	}
+	return append(lines, why)
+}
+
+func who(m figures.GroupMember) string {
+	return fmt.Sprintf("%s (client %s at %s)", m.ID, orDash(m.Client), orDash(strings.TrimPrefix(m.Host, "/")))
 }
 
 func count(n int, what string) string {

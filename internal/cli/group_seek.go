@@ -109,8 +109,11 @@ func (a *app) seek(ctx context.Context, group string, to target, want map[string
 	if err != nil {
 		return err
 	}
-	if g.State != dead && g.State != empty {
-		return Failed("group %s is %s with %d members: its consumers must stop first", group, g.State, len(g.Members))
+	if g.shared {
+		return Failed("group %s is a share group: kafka-share-groups --reset-offsets moves those", group)
+	}
+	if g.state != dead && g.state != empty {
+		return Failed("group %s is %s with %d members: its consumers must stop first", group, g.state, g.members)
 	}
 	commits, err := a.committed(ctx, group)
 	if err != nil {

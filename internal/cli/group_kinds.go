@@ -1,0 +1,141 @@
+package cli
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Each type of group is described by an API of its own.
+
+// groupView is what they all say.
+type groupView struct {
+	state    string
+	balancer string
+	members  int
+	owners   map[place]owner // of a share group: one of them
+	shared   bool            // it is a share group
+}
+
+// describeGroup asks the coordinator of one group; the state dead says that it does not exist.
+func (a *app) describeGroup(ctx context.Context, group string) (*groupView, error) {
+	resp, err := ask[*kmsg.DescribeGroupsResponse](ctx, a, &kmsg.DescribeGroupsRequest{Groups: []string{group}})
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Groups) != 1 {
+		return nil, Failed("DescribeGroups: asked for 1 group, got %d", len(resp.Groups))
+	}
+	if g := &resp.Groups[0]; g.ErrorCode != kerr.GroupIDNotFound.Code && g.State != dead {
+		return &groupView{state: g.State, balancer: g.Protocol, members: len(g.Members), owners: assigned(g)},
+			refused("group "+group, g.ErrorCode, g.ErrorMessage)
+	}
+	listed, err := ask[*kmsg.ListGroupsResponse](ctx, a, kmsg.NewPtrListGroupsRequest())
+	if err != nil {
+		return nil, err
+	}
+	v := &groupView{state: dead, owners: map[place]owner{}}
+	for _, g := range listed.Groups {
+		switch {
+		case g.Group != group:
+		case g.GroupType == "consumer":
+			return v, v.consumers(ctx, a, group)
+		case g.GroupType == "share":
+			return v, v.sharers(ctx, a, group)
+		case g.GroupType == "streams":
+			return v, v.streams(ctx, a, group)
+		}
+	}
+	return v, nil
+}
+
+func (v *groupView) give(o owner, topic string, partitions []int32) {
+	for _, p := range partitions {
+		v.owners[place{topic, p}] = o
+	}
+}
+
+func (v *groupView) consumers(ctx context.Context, a *app, group string) error {
+	resp, err := ask[*kmsg.ConsumerGroupDescribeResponse](ctx, a,
+		&kmsg.ConsumerGroupDescribeRequest{Groups: []string{group}})
+	if err != nil || len(resp.Groups) == 0 {
+		return err
+	}
+	g := &resp.Groups[0]
+	v.state, v.balancer, v.members = g.State, g.AssignorName, len(g.Members)
+	for _, m := range g.Members {
+		for _, t := range m.Assignment.TopicPartitions {
+			v.give(owner{m.MemberID, deref(m.InstanceID), m.ClientID, m.ClientHost}, t.Topic, t.Partitions)
+		}
+	}
+	return refused("group "+group, g.ErrorCode, g.ErrorMessage)
+}
+
+func (v *groupView) sharers(ctx context.Context, a *app, group string) error {
+	resp, err := ask[*kmsg.ShareGroupDescribeResponse](ctx, a,
+		&kmsg.ShareGroupDescribeRequest{GroupIDs: []string{group}})
+	if err != nil || len(resp.Groups) == 0 {
+		return err
+	}
+	g := &resp.Groups[0]
+	v.state, v.balancer, v.members, v.shared = g.GroupState, g.Assignor, len(g.Members), true
+	for _, m := range g.Members {
+		for _, t := range m.Assignment.TopicPartitions {
+			v.give(owner{m.MemberID, "", m.ClientID, m.ClientHost}, t.Topic, t.Partitions)
+		}
+	}
+	return refused("group "+group, g.ErrorCode, g.ErrorMessage)
+}
+
+// streams gives each member the partitions that its active tasks read.
+func (v *groupView) streams(ctx context.Context, a *app, group string) error {
+	resp, err := ask[*kmsg.StreamsGroupDescribeResponse](ctx, a,
+		&kmsg.StreamsGroupDescribeRequest{Groups: []string{group}})
+	if err != nil || len(resp.Groups) == 0 {
+		return err
+	}
+	g, sources := &resp.Groups[0], map[string][]string{}
+	v.state, v.members = g.State, len(g.Members)
+	if g.Topology != nil {
+		for _, s := range g.Topology.Subtopologies {
+			sources[s.SubtopologyID] = slices.Clone(s.SourceTopics)
+			for _, t := range s.RepartitionSourceTopics {
+				sources[s.SubtopologyID] = append(sources[s.SubtopologyID], t.Topic)
+			}
+		}
+	}
+	for _, m := range g.Members {
+		for _, tasks := range m.Assignment.ActiveTasks {
+			for _, topic := range sources[tasks.SubtopologyID] {
+				v.give(owner{m.MemberID, deref(m.InstanceID), m.ClientID, m.ClientHost}, topic, tasks.Partitions)
+			}
+		}
+	}
+	return refused("group "+group, g.ErrorCode, g.ErrorMessage)
+}
+
+// positions are a group's commits. Of a share group they are its start offsets; it may be done with records
+// behind those, so its lags are the broker's.
+func (a *app) positions(ctx context.Context, group string, v *groupView) (at, lags map[place]int64, err error) {
+	if !v.shared {
+		at, err = a.committed(ctx, group)
+		return at, nil, err
+	}
+	resp, err := ask[*kmsg.DescribeShareGroupOffsetsResponse](ctx, a, &kmsg.DescribeShareGroupOffsetsRequest{
+		Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}})
+	if err != nil || len(resp.Groups) == 0 {
+		return nil, nil, err
+	}
+	g := &resp.Groups[0]
+	at, lags = map[place]int64{}, map[place]int64{}
+	for _, t := range g.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == 0 && p.StartOffset >= 0 {
+				at[place{t.Topic, p.Partition}], lags[place{t.Topic, p.Partition}] = p.StartOffset, p.Lag
+			}
+		}
+	}
+	return at, lags, refused("offsets of "+group, g.ErrorCode, g.ErrorMessage)
+}
