@@ -24,12 +24,14 @@ func usableMemory() int64 {
 // Shares of the usable memory, and how much of it a core should have to take a few of the
 // largest requests.
 const (
-	memoryShare = 2         // 1/2 off-heap at most, while nobody else wants it
-	floorShare  = 8         // 1/8 of it is not given up
-	cacheShare  = 3         // 2/3 keeps written data for readers
-	fullCore    = 256 << 20 // two requests of socket.request.max.bytes and room to work
-	heapShare   = 4         // soft limit of the Go heap
-	leastHeap   = 24 << 20
+	memoryShare  = 2         // 1/2 off-heap at most, while nobody else wants it
+	floorShare   = 8         // 1/8 of it is not given up
+	cacheShare   = 3         // 2/3 keeps written data for readers
+	fullCore     = 256 << 20 // two requests of socket.request.max.bytes and room to work
+	heapShare    = 4         // soft limit of the Go heap
+	leastHeap    = 24 << 20
+	ballastShare = 256
+	mostBallast  = 32 << 20
 )
 
 // defaultMemory is how much off-heap memory the broker takes when nobody else wants it.
@@ -49,6 +51,12 @@ func defaultCores() int {
 	return int(max(1, min(int64(runtime.GOMAXPROCS(0)-1), usableMemory()/(4*memoryShare*leastCore))))
 }
 
+// ballast is never touched, and lets so much more garbage gather between two collections: with a heap of a few
+// megabytes, requests of groups would bring one about many times a second.
+//
+//lint:ignore U1000 it is there to be counted
+var ballast []byte
+
 // tune prepares the Go runtime. Threads of cores keep a P each, and two more are needed:
 // one for the collector, one for raft. The heap is small, for records live outside it;
 // the limit is only there for storms of cold requests.
@@ -59,7 +67,26 @@ func tune(cores int) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(max(usableMemory()/heapShare, leastHeap))
 	}
+	if os.Getenv("GOGC") == "" {
+		ballast = make([]byte, min(usableMemory()/ballastShare, mostBallast))
+	}
 	raiseFiles()
+	calmMonitor()
+}
+
+// calmMonitor lets the sleeps of the Go runtime's monitor (sysmon) end up to 5 ms late. After each pause of a
+// core it would wake sixty times before it is back at its usual 10 ms: half of what a broker with little to do
+// costs (docs/decisions/0030-small-requests.md). It takes CAP_SYS_NICE; without that all stays as it is.
+func calmMonitor() {
+	dir, err := os.Open("/proc/self/task")
+	if err != nil {
+		return
+	}
+	defer dir.Close()
+	// Threads are listed as they were made, and the monitor is the first that the runtime makes.
+	if threads, _ := dir.Readdirnames(2); len(threads) == 2 {
+		_ = os.WriteFile("/proc/"+threads[1]+"/timerslack_ns", []byte("5000000"), 0)
+	}
 }
 
 // raiseFiles takes as many descriptors as the hard limit gives: a broker needs one for
