@@ -17,7 +17,7 @@ N ?= 100
 IO ?= both
 MIN ?= 10
 # make txn-check: how often the broker is killed.
-RUNS ?= 20
+RUNS ?= 46
 # make sim: how many seeds; make sim-replay: which one; make mutants: how many at most.
 SEEDS ?= 1000
 SEED ?= 1
@@ -26,7 +26,7 @@ BUDGET ?= 300
 FUZZTIME ?= 10s
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test picture lint compat compat-frameworks race cover fuzz sim sim-replay mutants chaos txn-check diff-kafka corrupt soak bench-produce bench-fetch bench-e2e bench-txn bench-groups bench-cold bench-memory bench-validation bench-partitions bench-restart bench-kafka bench-engines clean
+.PHONY: help build run test picture lint compat compat-frameworks race cover fuzz sim sim-replay mutants chaos txn-check diff-kafka corrupt soak bench-produce bench-fetch bench-e2e bench-txn bench-groups bench-cold bench-memory bench-steady bench-validation bench-partitions bench-restart bench-kafka bench-engines clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9 -]+:.*## ' $(MAKEFILE_LIST) | \
@@ -92,8 +92,8 @@ chaos: build ## faults against the real broker: F=kill, power, eio, enospc, recr
 	$(if $(filter power,$(F)),go run ./test/chaos -f power -n 40 -io $(IO) -mutant)
 	$(if $(filter eio,$(F)),go run ./test/chaos -f eio -n 6 -fs ext4 -io $(IO) -mutant)
 
-txn-check: build ## transactions while the broker is killed RUNS times (IO=uring, epoll): none lost, torn, doubled or seen too early
-	go run ./test/txn -n $(RUNS) -io $(IO) -bin bin/millrace
+txn-check: ## transactions while the broker is killed RUNS times, in each of their states (IO=uring, epoll): none lost, torn, doubled or seen too early
+	go run ./test/txn -n $(RUNS) -io $(IO) -v
 
 diff-kafka: build ## ask a real Apache Kafka anew what test/diff has recorded, and Millrace the same (PEER_ADDR=HOST:PORT: that Kafka)
 	go run ./test/diff -kafka $(or $(PEER_ADDR),start) -bin bin/millrace
@@ -104,7 +104,7 @@ corrupt: build ## N damages (flipped bits, cuts, losses) of data at rest: found,
 soak: build ## mixed load and clean restarts for MIN minutes: nothing is lost, nothing grows
 	go run ./test/chaos -f soak -n $(MIN) -io $(IO) -v -bin bin/millrace
 
-bench-produce bench-fetch bench-e2e bench-txn bench-cold bench-memory: build ## beside a real Apache Kafka (KAFKA=0: without; BEFORE=another build of millrace)
+bench-produce bench-fetch bench-e2e bench-txn bench-cold bench-memory bench-steady: build ## beside a real Apache Kafka (KAFKA=0: without; BEFORE=another build of millrace)
 	go run ./bench $(@:bench-%=%)
 
 bench-validation: build ## what produce.validation costs (BEFORE=another build of millrace)

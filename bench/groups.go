@@ -29,11 +29,11 @@ const (
 func (b *brokers) groupLoads() []*record.Load {
 	const what = "10 000 members of one group (KIP-848); commits of one offset"
 	return []*record.Load{alone(0, "crowd", what, "", both, b.crowd,
-		most(record.Joining, 10), most(record.Heartbeats, 0.05), goal(record.Commits))}
+		most(record.Joining, 10), most(record.Heartbeats, 0.05), goal(record.Commits, 5))}
 }
 
 // crowd has members join until each has its partition, then only heartbeat, and then has offsets committed.
-func (b *brokers) crowd(ctx context.Context, _ *record.Experiment, _ *record.Load, v *record.Variant, round int) (
+func (b *brokers) crowd(ctx context.Context, x *record.Experiment, _ *record.Load, v *record.Variant, round int) (
 	*record.Sample, error) {
 	n := b.node(v, fmt.Sprintf("crowd-%d", round))
 	defer discard(n)
@@ -58,45 +58,59 @@ func (b *brokers) crowd(ctx context.Context, _ *record.Experiment, _ *record.Loa
 		}
 	}
 	s.Figures[record.Joining] = time.Since(began).Seconds()
-	cost, err := during(ctx, n, func() error {
-		for end := time.Now().Add(crowdFor); time.Now().Before(end); {
-			next := time.Now().Add(crowdInterval)
-			if err := c.each(ctx, func(ctx context.Context, i int) error {
-				due := next.Add(-crowdInterval).Add(crowdInterval * time.Duration(i) / crowdSize)
-				if err := wait(ctx, time.Until(due)); err != nil {
-					return err
-				}
-				return c.heartbeat(ctx, i)
-			}); err != nil {
+	// A JVM compiles, and all use their memory for the first time.
+	if _, err := c.commitFor(ctx, x.WarmJVM/2); err != nil {
+		return nil, err
+	}
+	if v.JVM {
+		if err := c.beatFor(ctx, x.WarmJVM/2, 0); err != nil {
+			return nil, err
+		}
+	}
+	cost, err := during(ctx, n, func() error { return c.beatFor(ctx, crowdFor, crowdInterval) })
+	if err != nil {
+		return nil, err
+	}
+	s.Figures[record.Heartbeats] = cost.CPUSeconds / cost.Seconds
+	var commits int64
+	cost, err = during(ctx, n, func() (err error) {
+		commits, err = c.commitFor(ctx, crowdFor/2)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.Figures[record.Commits] = float64(commits) / cost.CPUSeconds
+	return s, nil
+}
+
+// beatFor has each member send a heartbeat once in an interval, spread evenly over it.
+func (c *crowd) beatFor(ctx context.Context, length, interval time.Duration) (err error) {
+	for end := time.Now().Add(length - interval/2); err == nil && time.Now().Before(end); {
+		began := time.Now()
+		err = c.each(ctx, func(ctx context.Context, i int) error {
+			if err := wait(ctx, time.Until(began.Add(interval*time.Duration(i+1)/crowdSize))); err != nil {
 				return err
 			}
-			if err := wait(ctx, time.Until(next)); err != nil {
+			return c.heartbeat(ctx, i)
+		})
+	}
+	return err
+}
+
+// commitFor has each connection commit one offset after the other, and counts them.
+func (c *crowd) commitFor(ctx context.Context, length time.Duration) (int64, error) {
+	var commits atomic.Int64
+	end := time.Now().Add(length)
+	err := c.each(ctx, func(ctx context.Context, i int) error {
+		for ; i < crowdWorkers && time.Now().Before(end); commits.Add(1) {
+			if err := c.commit(ctx, i, commits.Load()); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	s.Figures[record.Heartbeats] = cost.CPUSeconds / cost.Seconds
-	var commits atomic.Int64
-	cost, err = during(ctx, n, func() error {
-		end := time.Now().Add(crowdFor / 2)
-		return c.each(ctx, func(ctx context.Context, i int) error {
-			for ; i < crowdWorkers && time.Now().Before(end); commits.Add(1) {
-				if err := c.commit(ctx, i, commits.Load()); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	})
-	if err != nil {
-		return nil, err
-	}
-	s.Figures[record.Commits] = float64(commits.Load()) / cost.CPUSeconds
-	return s, nil
+	return commits.Load(), err
 }
 
 // during is what the broker used while something was done.
@@ -124,8 +138,9 @@ func during(ctx context.Context, n *procctl.Node, do func() error) (c *result.Co
 type crowd struct {
 	conns   [crowdWorkers]*kgo.Client
 	members [crowdSize]struct {
-		epoch int32
-		has   []kmsg.ConsumerGroupHeartbeatRequestTopic
+		epoch  int32
+		has    []kmsg.ConsumerGroupHeartbeatRequestTopic
+		untold []kmsg.ConsumerGroupHeartbeatRequestTopic // has, when it has changed: clients say it only then
 	}
 	settled atomic.Int64 // members that have a partition
 }
@@ -186,7 +201,8 @@ func (c *crowd) each(ctx context.Context, do func(ctx context.Context, i int) er
 func (c *crowd) heartbeat(ctx context.Context, i int) error {
 	m := &c.members[i]
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	req.Group, req.MemberID, req.MemberEpoch, req.Topics = "crowd", fmt.Sprintf("member-%05d", i), m.epoch, m.has
+	req.Group, req.MemberID, req.MemberEpoch, req.Topics = "crowd", fmt.Sprintf("member-%05d", i), m.epoch, m.untold
+	m.untold = nil
 	if m.epoch == 0 {
 		req.RebalanceTimeoutMillis = 60_000
 		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
@@ -213,6 +229,7 @@ func (c *crowd) heartbeat(ctx context.Context, i int) error {
 	for _, t := range resp.Assignment.Topics {
 		m.has = append(m.has, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: t.TopicID, Partitions: t.Partitions})
 	}
+	m.untold = m.has
 	switch has := len(m.has) > 0; {
 	case has && !had:
 		c.settled.Add(1)

@@ -22,6 +22,7 @@ type experiment struct {
 	title  string
 	short  bool // for whoever changes the code
 	alone  bool // Kafka has no part in it
+	steady bool // brokers are aged first
 	loads  func(b *brokers) []*record.Load
 	memory string // of every broker of ours; "": as it comes
 }
@@ -37,6 +38,8 @@ var experiments = map[string]experiment{
 	"validation": {title: "What a look at the records costs", short: true, alone: true, loads: validationLoads},
 	"cold": {title: "Produce beside a reader of old data", short: true, memory: "1073741824",
 		loads: (*brokers).coldLoads},
+	"steady": {title: "Produce and fetch after more was written than the machine has memory", short: true, steady: true,
+		loads: steadyLoads},
 	"memory":     {title: "Fresh and steady memory", short: true, loads: (*brokers).memoryLoads},
 	"partitions": {title: "Many partitions", short: true, loads: (*brokers).partitionLoads},
 	"groups":     {title: "Groups of many members, and commits", short: true, loads: (*brokers).groupLoads},
@@ -54,7 +57,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer p.Remove()
-	b := &brokers{plan: p, memory: x.memory, kept: map[string]*procctl.Node{}}
+	b := &brokers{plan: p, memory: x.memory, steady: x.steady, kept: map[string]*procctl.Node{}}
 	if !x.alone && os.Getenv("KAFKA") != "0" {
 		if b.jars, err = kafka.Fetch(ctx, p.Cache); err != nil {
 			return err

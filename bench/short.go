@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -39,14 +40,16 @@ func produceShort(b *brokers) []*record.Load {
 	if b.jars == nil {
 		reference = durable
 	}
-	half := short("half", "as batch, at half of the maximum of "+reference, builds, goal(record.CPUPerMillion, 1/1.6),
+	half := short("half", "as batch, at half of the maximum of "+reference, builds, goal(record.CPUPerMillion, 1/2.2),
 		goal(record.P99, 1.0/2))
 	under(half, shortFile, "half", "batch", reference, 0.5)
 	return []*record.Load{
-		short("batch", batchTitle, flushy, goal(record.CPUPerMillion, 1.0/6), goal(record.CPUPerGB),
+		short("batch", batchTitle, flushy, goal(record.CPUPerMillion, 1.0/7), goal(record.CPUPerGB),
 			goal(record.Messages, 2, 12), goal(record.P99)),
-		short("single", singleTitle, flushy, goal(record.CPUPerMillion, 1.0/9), goal(record.Messages, 2, 12),
+		short("single", singleTitle, flushy, goal(record.CPUPerMillion, 1.0/10), goal(record.Messages, 2, 12),
 			goal(record.P99)),
+		short("wide", "100 B, one per request, 64 × 1 in flight", builds, goal(record.CPUPerMillion, 1.0/6),
+			goal(record.Messages), goal(record.P99)),
 		short("large", largeTitle, builds, goal(record.CPUPerMillion), goal(record.CPUPerGB, 1.0/5),
 			goal(record.Bytes), goal(record.P99)),
 		half,
@@ -54,7 +57,7 @@ func produceShort(b *brokers) []*record.Load {
 }
 
 func fetchShort(*brokers) []*record.Load {
-	asked := []record.Asked{goal(record.CPUPerMillion), goal(record.CPUPerGB, 1.1), goal(record.Bytes)}
+	asked := []record.Asked{goal(record.CPUPerMillion), goal(record.CPUPerGB, 1.05), goal(record.Bytes, 1)}
 	tail := short("tail", "64 MB of the newest again and again, 1 MB per answer", builds, asked...)
 	tail.Before = written("tail", "64MB")
 	behind := short("behind", "once 1 GB of old data, 1 MB per answer", builds, asked...)
@@ -75,7 +78,29 @@ func written(topic, most string) func(context.Context, *record.Experiment, *reco
 
 func endToEndShort(*brokers) []*record.Load {
 	return []*record.Load{short("e2e", "2 000 messages/s of 100 B, one per request", builds, goal(record.EndToEnd50),
-		goal(record.EndToEnd99, 1.25), goal(record.Cores))}
+		goal(record.EndToEnd99, 1/1.5), goal(record.Cores))}
+}
+
+// steadyLoads are all of these on brokers that have written more than the machine has memory.
+func steadyLoads(b *brokers) []*record.Load {
+	return slices.Concat(produceShort(b), endToEndShort(b), fetchShort(b))
+}
+
+// age writes so much. Kafka keeps it, for its memory is the page cache, which a deleted topic would leave empty.
+func age(ctx context.Context, c *record.Experiment, v *record.Variant) error {
+	var host unix.Sysinfo_t
+	if err := unix.Sysinfo(&host); err != nil {
+		return err
+	}
+	amount := strconv.FormatUint(host.Totalram*uint64(host.Unit)/1e9+1, 10) + "GB"
+	c.Say("writing %s to %s\n", amount, v.Name)
+	if err := failure(c.Load(ctx, v, shortFile, "memory", "--max-bytes", amount, "--duration", "1h")); err != nil {
+		return err
+	}
+	if v.JVM {
+		return nil
+	}
+	return v.DeleteTopic(ctx, "memory")
 }
 
 // txnLoads are transactions that follow one another, some at the same time, and some with time between. What

@@ -42,6 +42,7 @@ type brokers struct {
 	plan   *record.Plan
 	jars   *kafka.Jars // nil: Kafka has no part
 	memory string
+	steady bool
 	kept   map[string]*procctl.Node // by directory: whose data stays between rounds
 }
 
@@ -104,7 +105,11 @@ func (b *brokers) variants() (all []*record.Variant) {
 			"figure", nil), b.kafka(kafkaFlush, flush, "the same with `log.flush.interval.messages=1`: a flush before "+
 			"every acknowledgement", map[string]string{"log.flush.interval.messages": "1"}))
 	}
-	return all
+	without := strings.Split(os.Getenv("WITHOUT"), ",")
+	if b.steady { // the disk would not hold what they all write
+		without = append(without, otherCores, kafkaFlush)
+	}
+	return slices.DeleteFunc(all, func(v *record.Variant) bool { return slices.Contains(without, v.Name) })
 }
 
 func (b *brokers) kafka(name, of, note string, extra map[string]string) *record.Variant {
@@ -121,6 +126,11 @@ type load struct{ file, only string }
 
 // warm puts every kind of load on a variant; on a JVM for as long as the plan says.
 func (b *brokers) warm(ctx context.Context, c *record.Experiment, v *record.Variant) error {
+	if b.steady {
+		if err := age(ctx, c, v); err != nil {
+			return err
+		}
+	}
 	kinds := []load{{"01-small-messages.yaml", "maximum"}, {"03-tiny-batches.yaml", "1-of-64"}}
 	if v.JVM && v.Durable { // it cannot keep the schedules of the others
 		kinds = append(kinds, load{"04-durable.yaml", "4k"})

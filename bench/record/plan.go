@@ -171,7 +171,7 @@ func list(variable string) []string {
 // repository unless somebody wants it there.
 func (p *Plan) publish() {
 	asked := slices.ContainsFunc([]string{"ONLY", "BEFORE", "KAFKA", "MILLRACE_ARGS", "PAIRS", "ROUNDS", "DURATION",
-		"GB"}, func(name string) bool { return p.Short && os.Getenv(name) != "" })
+		"GB", "WITHOUT"}, func(name string) bool { return p.Short && os.Getenv(name) != "" })
 	switch dir := os.Getenv("RESULTS"); {
 	case dir != "":
 		p.Results = dir

@@ -8,6 +8,7 @@ common:
 loads:
   - {name: batch, mode: produce, topic: short, create: true, delete: true, connections: 4, in-flight: 8, batch: 64}
   - {name: single, mode: produce, topic: short, create: true, delete: true, connections: 4, in-flight: 16, batch: 1}
+  - {name: wide, mode: produce, topic: short, create: true, delete: true, connections: 64, in-flight: 1, batch: 1}
   - {name: large, mode: produce, topic: short, create: true, delete: true, connections: 4, in-flight: 4, batch: 512,
      size: 1024, max-bytes: 8GB}
   - {name: half, mode: produce, topic: short, create: true, delete: true, connections: 4, in-flight: 64, batch: 64,
