@@ -3,6 +3,7 @@ package engine
 import (
 	"millrace/internal/clock"
 	"millrace/internal/queue"
+	"millrace/internal/spare"
 	"millrace/protocol"
 	"millrace/raftmeta"
 	"millrace/segment"
@@ -15,7 +16,8 @@ import (
 // ackQueue is what waits for durability here.
 type ackQueue struct {
 	queue.Queue[ack]
-	due clock.Instant // when the waits for commits are looked at, 0: there is no need
+	due   clock.Instant             // when the waits for commits are looked at, 0: there is no need
+	waits spare.Structs[commitWait] // for batches of the broker's own
 }
 
 // ack is one thing to do when seq is durable.
@@ -80,6 +82,8 @@ func (q *commitQueue) settle(c *Core, high int64, code protocol.Code) {
 		}
 		if w.fn != nil {
 			w.fn(code)
+			w.fn = nil
+			c.acks.waits.Put(w)
 			continue
 		}
 		*w.code = code

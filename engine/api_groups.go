@@ -20,7 +20,7 @@ func toGroup[R any](c *Core, rq *request.Request, name string, req R,
 	rule func(g *group.Coordinator, now clock.Now, tok group.Token, req R, out *group.Effects)) {
 	home, core := c.id, c.groups.coreOf(c, name)
 	if core == home { // spares what the way there and back allocates
-		c.groups.Ask(rq.Answer,
+		c.groups.Ask(rq.Reply(),
 			func(tok group.Token, out *group.Effects) { rule(c.groups.rules, c.now, tok, req, out) })
 		return
 	}

@@ -132,7 +132,9 @@ func (c *Core) appendOwn(p *partition, v batch.View, committed func(protocol.Cod
 		c.await(0, func(*Core) { committed(protocol.None) })
 		return
 	}
-	c.awaitCommit(p, &commitWait{end: v.NextOffset(), due: clock.Never, fn: committed})
+	w := c.acks.waits.Get()
+	*w = commitWait{end: v.NextOffset(), due: clock.Never, fn: committed}
+	c.awaitCommit(p, w)
 }
 
 // batchMax is the largest batch that a topic takes.

@@ -22,14 +22,22 @@ func Decode(key Key, version int16, body []byte) (kmsg.Request, error) {
 		req = &TxnMarkersRequest{WriteTxnMarkersRequest: markers}
 	}
 	req.SetVersion(version)
-	read := req.ReadFrom
-	if key == OffsetCommit || key == ConsumerGroupHeartbeat || key == Heartbeat {
-		read = req.(kmsg.UnsafeReadFrom).UnsafeReadFrom // the most frequent ones: their strings lie in the body, too
-	}
-	if err := read(body); err != nil {
+	if err := req.ReadFrom(body); err != nil {
 		return nil, fmt.Errorf("%w: %v: %w", ErrMalformed, key, err)
 	}
 	return req, nil
+}
+
+// DecodeCommit is Decode of an OffsetCommit into the memory of an earlier one. Its strings lie in the body.
+func DecodeCommit(req *kmsg.OffsetCommitRequest, version int16, body []byte) error {
+	if _, err := Elements(OffsetCommit, version, body); err != nil {
+		return err
+	}
+	*req = kmsg.OffsetCommitRequest{Version: version, Topics: req.Topics[:0]}
+	if err := req.UnsafeReadFrom(body); err != nil {
+		return fmt.Errorf("%w: %v: %w", ErrMalformed, OffsetCommit, err)
+	}
+	return nil
 }
 
 // Encode appends an answer of the response's version with its size prefix and header.

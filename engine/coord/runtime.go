@@ -7,6 +7,7 @@ import (
 
 	"millrace/internal/clock"
 	"millrace/internal/logbuf"
+	"millrace/internal/spare"
 	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/protocol/batch"
@@ -72,6 +73,7 @@ type Runtime struct {
 	token   Token
 	held    []heldAppend // wait for room; in order
 	loads   []loadWaiter // wait for all partitions to be loaded
+	flights spare.Structs[flight]
 	builder batch.Builder
 	timer   clock.Instant // when it is armed for
 	snaps   snapshots
@@ -193,14 +195,12 @@ func (r *Runtime) append(a *Append) bool {
 		r.appended(a.Ticket, protocol.MessageTooLarge)
 		return true
 	}
-	ticket := a.Ticket
-	code, wait := p.log.Append(v, a.Txn.Guard, func(code protocol.Code) {
-		p.flying--
-		if !r.o.Ordered {
-			r.appended(ticket, code)
-			r.run()
-		}
-	})
+	ticket, f := a.Ticket, r.flight()
+	f.part, f.ticket = p, ticket
+	code, wait := p.log.Append(v, a.Txn.Guard, f.committed)
+	if wait || code != protocol.None {
+		r.flights.Put(f)
+	}
 	switch {
 	case wait:
 		return false
@@ -218,6 +218,30 @@ func (r *Runtime) append(a *Append) bool {
 		}
 	}
 	return true
+}
+
+// flight is a batch that the log has, until it is committed.
+type flight struct {
+	part      *part
+	ticket    Ticket
+	committed func(code protocol.Code)
+}
+
+func (r *Runtime) flight() *flight {
+	f := r.flights.Get()
+	if f.committed != nil {
+		return f
+	}
+	f.committed = func(code protocol.Code) {
+		ticket := f.ticket
+		f.part.flying--
+		r.flights.Put(f)
+		if !r.o.Ordered {
+			r.appended(ticket, code)
+			r.run()
+		}
+	}
+	return f
 }
 
 func (r *Runtime) appended(t Ticket, code protocol.Code) {

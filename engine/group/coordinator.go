@@ -12,6 +12,7 @@ import (
 	"millrace/engine/coord"
 	"millrace/internal/clock"
 	"millrace/internal/invariant"
+	"millrace/internal/spare"
 	"millrace/protocol"
 )
 
@@ -24,6 +25,7 @@ type Coordinator struct {
 	timers     timers
 	batches    map[Ticket]*batch
 	lastTicket Ticket
+	commits    spare.Structs[commitTask]
 	random     *rand.ChaCha8
 	offsets    int // stored, of all groups
 	bytes      int // held by groups and by batches on their way, by estimate
@@ -116,15 +118,20 @@ func (c *Coordinator) find(group string) (*partition, *group, protocol.Code) {
 // append sends one batch to the disk; done runs when that is decided. Whether it is too
 // large the engine says.
 func (c *Coordinator) append(p *partition, records []Record, done func(protocol.Code)) *batch {
+	b := &batch{done: done}
+	c.send(p, records, b)
+	return b
+}
+
+func (c *Coordinator) send(p *partition, records []Record, b *batch) {
 	c.lastTicket++
-	b := &batch{ticket: c.lastTicket, done: done}
+	b.ticket, b.size = c.lastTicket, 0
 	for i := range records {
 		b.size += recordSize(&records[i])
 	}
 	c.bytes += b.size
 	c.batches[b.ticket] = b
 	c.out.Appends = append(c.out.Appends, Append{Ticket: b.ticket, Partition: p.id, Records: records})
-	return b
 }
 
 // pieceMax is the most that a batch of appendAll has, whatever __consumer_offsets would take:
@@ -135,15 +142,7 @@ const pieceMax = 1 << 20
 // need. each is told of every range of them, done of all: the first code that is not None.
 func (c *Coordinator) appendAll(p *partition, records []Record,
 	each func(from, to int, code protocol.Code), done func(protocol.Code)) {
-	limit := min(c.o.BatchMax(), pieceMax)
-	if n := len(records); n > 0 && chunk(records, limit) == n { // as nearly always
-		c.append(p, records, func(code protocol.Code) {
-			each(0, n, code)
-			done(code)
-		})
-		return
-	}
-	left, result := 1, protocol.None
+	limit, left, result := min(c.o.BatchMax(), pieceMax), 1, protocol.None
 	settle := func(code protocol.Code) {
 		if result == protocol.None {
 			result = code

@@ -41,21 +41,50 @@ func (c *Coordinator) Commit(now clock.Now, tok Token, req *kmsg.OffsetCommitReq
 	if g.other == nil && (g.state == Stable || g.state == PreparingRebalance) {
 		g.alive(g.members[req.MemberID])
 	}
-	changes, records := g.stage(req, resp, valid, nil)
-	if len(records) == 0 {
-		g.forgetIfBlank()
-		c.reply(tok, resp)
+	t := c.commits.Get()
+	t.g, t.tok, t.resp = g, tok, resp
+	t.changes, t.records = g.stage(req, resp, nil, t.changes[:0], t.records[:0])
+	if n := len(t.records); n == 0 || chunk(t.records, min(c.o.BatchMax(), pieceMax)) < n {
+		c.appendAll(g.home, t.records, t.apply, func(protocol.Code) { t.answer() })
 		return
 	}
-	c.appendAll(g.home, records, func(from, to int, code protocol.Code) {
-		for i := from; i < to; i++ {
-			changes[i].apply(code)
-			*changes[i].code = int16(storeError(code))
+	if t.done == nil {
+		t.done = func(code protocol.Code) {
+			t.apply(0, len(t.changes), code)
+			t.answer()
 		}
-	}, func(protocol.Code) {
-		g.forgetIfBlank()
-		c.reply(tok, resp)
-	})
+	}
+	c.send(g.home, t.records, &t.batch)
+}
+
+// commitTask is a commit on its way to the disk. Those of a few offsets are used again.
+type commitTask struct {
+	batch
+	g       *group
+	tok     Token
+	resp    *kmsg.OffsetCommitResponse
+	changes []change
+	records []Record
+}
+
+const fewOffsets = 32
+
+func (t *commitTask) apply(from, to int, code protocol.Code) {
+	for i := from; i < to; i++ {
+		t.changes[i].apply(code)
+		*t.changes[i].code = int16(storeError(code))
+	}
+}
+
+func (t *commitTask) answer() {
+	c := t.g.c
+	t.g.forgetIfBlank()
+	c.reply(t.tok, t.resp)
+	if len(t.changes) <= fewOffsets {
+		t.g, t.resp = nil, nil
+		clear(t.changes)
+		c.commits.Put(t)
+	}
 }
 
 // resolveCommits makes the partitions of the answer, and counts those without an error.
@@ -67,14 +96,11 @@ func (c *Coordinator) resolveCommits(req *kmsg.OffsetCommitRequest, resp *kmsg.O
 	return valid
 }
 
-// stage makes the records of the partitions that have no error yet.
+// stage appends the changes and records of the partitions that have no error yet.
 func (g *group) stage(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse,
-	valid int, txn *coord.Txn) ([]change, []Record) {
-	changes := make([]change, 0, valid)
-	records := make([]Record, 0, valid)
+	txn *coord.Txn, changes []change, records []Record) ([]change, []Record) {
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
-		id, _, _ := g.c.o.Topics.ByName(t.Topic)
 		for j := range t.Partitions {
 			p := &req.Topics[i].Partitions[j]
 			if t.Partitions[j].ErrorCode != 0 {
@@ -85,7 +111,7 @@ func (g *group) stage(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResp
 				continue
 			}
 			to := g.c.newCommit(req, p)
-			to.topicID = id
+			to.topicID = t.TopicID
 			var ch change
 			if txn == nil {
 				ch = g.offsets.reserve(t.Topic, p.Partition, false)
@@ -111,7 +137,7 @@ func (c *Coordinator) resolveCommit(req *kmsg.OffsetCommitRequest,
 		to.Topic, partitions, known = c.o.Topics.ByID(t.TopicID)
 		unknown = protocol.UnknownTopicId
 	} else {
-		_, partitions, known = c.o.Topics.ByName(t.Topic)
+		to.TopicID, partitions, known = c.o.Topics.ByName(t.Topic)
 	}
 	to.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 	for i := range t.Partitions {

@@ -37,7 +37,7 @@ func (c *Coordinator) CommitInTxn(now clock.Now, tok Token, txn coord.Txn, req *
 		answer()
 		return
 	}
-	changes, records := g.stage(plain, resp, valid, &txn)
+	changes, records := g.stage(plain, resp, &txn, nil, nil)
 	if len(records) == 0 {
 		g.forgetIfBlank()
 		answer()

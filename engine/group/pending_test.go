@@ -3,6 +3,7 @@ package group
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -40,6 +41,7 @@ func (l *ledger) commitIn(producer int64, partition int32, offset int64) {
 // take has the log take what the coordinator wrote, in order; it becomes durable later.
 func (l *ledger) take() {
 	for _, a := range l.out.Appends {
+		a.Records = slices.Clone(a.Records)
 		l.flow = append(l.flow, func() {
 			code := protocol.None
 			if l.tok%7 == 0 && a.Records[0].Value != nil {

@@ -7,6 +7,7 @@ import (
 	"millrace/internal/admin/status"
 	"millrace/internal/clock"
 	"millrace/internal/logbuf"
+	"millrace/internal/spare"
 	"millrace/protocol"
 )
 
@@ -19,7 +20,8 @@ type Core struct {
 	Now    func() clock.Instant
 	Work   func(run func() any, then func(v any)) // has a helper run something
 
-	frame [4 << 10]byte // in which small answers are encoded
+	frame   [4 << 10]byte // in which small answers are encoded
+	commits spare.Structs[commit]
 }
 
 // Request is one request.
@@ -32,11 +34,15 @@ type Request struct {
 	correlation int32
 	core        *Core
 	to          conn.Ref
+	in          *commit // that it is part of, or nil
 }
 
 // Decode makes a request of a frame; nil: it cannot be read, and its connection ends. The body is
 // copied: decoded byte slices lie in it for as long as the handler likes.
 func (c *Core) Decode(f *conn.Frame) *Request {
+	if f.Key == protocol.OffsetCommit && len(f.Body) <= smallCommit {
+		return c.decodeCommit(f)
+	}
 	rq := &Request{
 		Session: f.Session, Key: f.Key, Version: f.Version, correlation: f.Correlation, core: c, to: f.To,
 	}
@@ -60,6 +66,17 @@ func (rq *Request) Answer(resp kmsg.Response) {
 	rq.core.Count(rq.Key, errorsOf(resp)...)
 	rq.tellChanges(resp)
 	rq.core.Net.RespondCopy(rq.to, rq.encode(rq.core.frame[:0], resp))
+	if rq.in != nil {
+		rq.core.commits.Put(rq.in)
+	}
+}
+
+// Reply is Answer as a value.
+func (rq *Request) Reply() func(kmsg.Response) {
+	if rq.in != nil {
+		return rq.in.reply
+	}
+	return rq.Answer
 }
 
 func (rq *Request) encode(dst []byte, resp kmsg.Response) []byte {
