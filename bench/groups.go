@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,13 +10,12 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 
 	"millrace/bench/procctl"
 	"millrace/bench/record"
 	"millrace/loadgen/result"
+	"millrace/test/wire"
 )
 
 const (
@@ -27,9 +27,10 @@ const (
 )
 
 func (b *brokers) groupLoads() []*record.Load {
-	const what = "10 000 members of one group (KIP-848); commits of one offset"
+	const what = "10 000 members of one group (KIP-848); commits over 64 connections"
 	return []*record.Load{alone(0, "crowd", what, "", both, b.crowd,
-		most(record.Joining, 10), most(record.Heartbeats, 0.05), goal(record.Commits, 5))}
+		most(record.Joining, 10), most(record.Heartbeats, 0.05), goal(record.Commits, 5),
+		goal(record.WideCommits, 5))}
 }
 
 // crowd has members join until each has its partition, then only heartbeat, and then has offsets committed.
@@ -59,11 +60,13 @@ func (b *brokers) crowd(ctx context.Context, x *record.Experiment, _ *record.Loa
 	}
 	s.Figures[record.Joining] = time.Since(began).Seconds()
 	// A JVM compiles, and all use their memory for the first time.
-	if _, err := c.commitFor(ctx, x.WarmJVM/2); err != nil {
-		return nil, err
+	for _, offsets := range []int{8, 1} {
+		if _, err := c.commitFor(ctx, x.WarmJVM/3, offsets); err != nil {
+			return nil, err
+		}
 	}
 	if v.JVM {
-		if err := c.beatFor(ctx, x.WarmJVM/2, 0); err != nil {
+		if err := c.beatFor(ctx, x.WarmJVM/3, 0); err != nil {
 			return nil, err
 		}
 	}
@@ -72,15 +75,20 @@ func (b *brokers) crowd(ctx context.Context, x *record.Experiment, _ *record.Loa
 		return nil, err
 	}
 	s.Figures[record.Heartbeats] = cost.CPUSeconds / cost.Seconds
-	var commits int64
-	cost, err = during(ctx, n, func() (err error) {
-		commits, err = c.commitFor(ctx, crowdFor/2)
-		return err
-	})
-	if err != nil {
-		return nil, err
+	for _, shape := range []struct {
+		figure  string
+		offsets int
+	}{{record.Commits, 1}, {record.WideCommits, 8}} {
+		var commits int64
+		cost, err = during(ctx, n, func() (err error) {
+			commits, err = c.commitFor(ctx, crowdFor/2, shape.offsets)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		s.Figures[shape.figure] = float64(commits) / cost.CPUSeconds
 	}
-	s.Figures[record.Commits] = float64(commits) / cost.CPUSeconds
 	return s, nil
 }
 
@@ -98,13 +106,13 @@ func (c *crowd) beatFor(ctx context.Context, length, interval time.Duration) (er
 	return err
 }
 
-// commitFor has each connection commit one offset after the other, and counts them.
-func (c *crowd) commitFor(ctx context.Context, length time.Duration) (int64, error) {
+// commitFor has each connection send one commit of so many offsets after the other, and counts them.
+func (c *crowd) commitFor(ctx context.Context, length time.Duration, offsets int) (int64, error) {
 	var commits atomic.Int64
 	end := time.Now().Add(length)
 	err := c.each(ctx, func(ctx context.Context, i int) error {
 		for ; i < crowdWorkers && time.Now().Before(end); commits.Add(1) {
-			if err := c.commit(ctx, i, commits.Load()); err != nil {
+			if err := c.commit(ctx, i, offsets, commits.Load()); err != nil {
 				return err
 			}
 		}
@@ -134,9 +142,13 @@ func during(ctx context.Context, n *procctl.Node, do func() error) (c *result.Co
 }
 
 // crowd is the members of one group, without consumers behind them. They share connections, but none waits
-// for another: on a connection the next request is served when the one before is answered.
+// for another: on a connection the next request is served when the one before is answered. The connections are
+// bare ones: a whole client for each would take more of the shared processors than the broker does.
 type crowd struct {
-	conns   [crowdWorkers]*kgo.Client
+	conns [crowdWorkers]struct {
+		sync.Mutex
+		*wire.Conn
+	}
 	members [crowdSize]struct {
 		epoch  int32
 		has    []kmsg.ConsumerGroupHeartbeatRequestTopic
@@ -145,26 +157,19 @@ type crowd struct {
 	settled atomic.Int64 // members that have a partition
 }
 
-// byName are versions in which offsets are committed for names of topics.
-func byName() *kversion.Versions {
-	v := kversion.Tip()
-	v.SetMaxKeyVersion(int16(kmsg.OffsetCommit), 9)
-	return v
-}
-
 func newCrowd(ctx context.Context, addr string) (*crowd, error) {
 	c := &crowd{}
 	for i := range c.conns {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.MaxVersions(byName()))
+		cl, err := wire.Dial(addr, time.Minute)
 		if err != nil {
 			return nil, err
 		}
-		c.conns[i] = cl
+		c.conns[i].Conn = cl
 	}
 	find := kmsg.NewPtrFindCoordinatorRequest()
-	find.CoordinatorKeys = []string{"crowd"} // makes __consumer_offsets
+	find.Version, find.CoordinatorKeys = 4, []string{"crowd"} // makes __consumer_offsets
 	for {
-		resp, err := find.RequestWith(ctx, c.broker(0))
+		resp, err := ask[*kmsg.FindCoordinatorResponse](ctx, c, 0, find)
 		if err == nil && len(resp.Coordinators) == 1 && resp.Coordinators[0].ErrorCode == 0 {
 			return c, nil
 		}
@@ -174,11 +179,19 @@ func newCrowd(ctx context.Context, addr string) (*crowd, error) {
 	}
 }
 
-func (c *crowd) broker(member int) *kgo.Broker { return c.conns[member%crowdWorkers].Broker(1) }
+// ask sends a request of a member.
+func ask[R kmsg.Response](ctx context.Context, c *crowd, member int, req kmsg.Request) (resp R, err error) {
+	conn := &c.conns[member%crowdWorkers]
+	conn.Lock()
+	defer conn.Unlock()
+	got, err := conn.Ask(req)
+	resp, _ = got.(R)
+	return resp, cmp.Or(ctx.Err(), err)
+}
 
 func (c *crowd) close() {
-	for _, cl := range c.conns {
-		cl.Close()
+	for i := range c.conns {
+		_ = c.conns[i].Close()
 	}
 }
 
@@ -201,6 +214,7 @@ func (c *crowd) each(ctx context.Context, do func(ctx context.Context, i int) er
 func (c *crowd) heartbeat(ctx context.Context, i int) error {
 	m := &c.members[i]
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	req.Version = 1
 	req.Group, req.MemberID, req.MemberEpoch, req.Topics = "crowd", fmt.Sprintf("member-%05d", i), m.epoch, m.untold
 	m.untold = nil
 	if m.epoch == 0 {
@@ -210,7 +224,7 @@ func (c *crowd) heartbeat(ctx context.Context, i int) error {
 			req.SubscribedTopicNames = append(req.SubscribedTopicNames, fmt.Sprintf("crowd-%d", i))
 		}
 	}
-	resp, err := req.RequestWith(ctx, c.broker(i))
+	resp, err := ask[*kmsg.ConsumerGroupHeartbeatResponse](ctx, c, i, req)
 	if err != nil {
 		return err
 	}
@@ -239,16 +253,18 @@ func (c *crowd) heartbeat(ctx context.Context, i int) error {
 	return nil
 }
 
-// commit is one of one offset, by name.
-func (c *crowd) commit(ctx context.Context, i int, offset int64) error {
+// commit is that of a member with so many partitions.
+func (c *crowd) commit(ctx context.Context, i, partitions int, offset int64) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Group = fmt.Sprintf("commits-%d", int(offset)%committers)
-	p := kmsg.NewOffsetCommitRequestTopicPartition()
-	p.Partition, p.Offset = int32(i), offset
-	t := kmsg.NewOffsetCommitRequestTopic()
-	t.Topic, t.Partitions = "crowd-0", append(t.Partitions, p)
+	req.Version, req.Group = 9, fmt.Sprintf("commits-%d", int(offset)%committers)
+	t := kmsg.OffsetCommitRequestTopic{Topic: "crowd-0"}
+	for k := range partitions {
+		p := kmsg.NewOffsetCommitRequestTopicPartition()
+		p.Partition, p.Offset = int32(i+k*crowdWorkers), offset
+		t.Partitions = append(t.Partitions, p)
+	}
 	req.Topics = append(req.Topics, t)
-	resp, err := req.RequestWith(ctx, c.broker(i))
+	resp, err := ask[*kmsg.OffsetCommitResponse](ctx, c, i, req)
 	if err != nil {
 		return err
 	}
