@@ -11,6 +11,7 @@ import (
 	"millrace/internal/queue"
 	"millrace/internal/vfs"
 	"millrace/protocol"
+	"millrace/protocol/batch"
 	"millrace/segment/beside"
 	"millrace/segment/manifest"
 	"millrace/segment/partdir"
@@ -354,10 +355,16 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 	invariant.Check(h.missing < rd.scanner.tail) // I6
 	x := rd.of(g)
 	buf := x.cold.At(h.missing)
+	if buf == nil && first >= 0 {
+		return rd.readFound(r, first, p, next)
+	}
+	// What the reading has stays while it gets more: also the batch's header, where the piece that is to be
+	// checked begins before it. Else two buffers can take each other's place for ever.
+	pins := x.cold.Pin(nil, unit, h.missing)
+	if h.missing < p {
+		pins = x.cold.Pin(pins, p, p+batch.HeaderSize)
+	}
 	if buf == nil {
-		if first >= 0 {
-			return rd.readFound(r, first, p, next)
-		}
 		wish := from + int64(r.max) + readSlack
 		if r.steady {
 			wish = g.size
@@ -366,13 +373,14 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 			Pos: h.missing, Need: h.need, Wish: wish, Limit: rd.scanner.tail, Begun: h.missing > unit,
 		})
 		if buf == nil {
+			readcache.Unpin(pins)
 			return needMemory
 		}
 	}
 	rd.cache.Use(buf)
 	r.exact = r.exact || from > r.pos
 	r.pos, r.need = from, max(h.need, from+min(int64(r.max), rd.cache.BufSize()))
-	r.buf, r.pins = buf, x.cold.Pin(r.pins, buf, unit, h.missing)
+	r.buf, r.pins = buf, append(pins, buf.Pin())
 	x.waiting = append(x.waiting, r)
 	return readWaits
 }

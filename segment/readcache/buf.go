@@ -113,15 +113,20 @@ func (f *File) Busy() bool {
 	return false
 }
 
-// Pin keeps the buffers that have bytes of [from, to), and b, until Unpin. It appends them to dst.
-func (f *File) Pin(dst []*Buf, b *Buf, from, to int64) []*Buf {
+// Pin keeps the buffers that have bytes of [from, to) until Unpin. It appends them to dst.
+func (f *File) Pin(dst []*Buf, from, to int64) []*Buf {
 	for _, x := range f.bufs {
-		if x == b || x.pos < to && x.end > from {
-			x.pins++
-			dst = append(dst, x)
+		if x.pos < to && x.end > from {
+			dst = append(dst, x.Pin())
 		}
 	}
 	return dst
+}
+
+// Pin keeps it until Unpin.
+func (b *Buf) Pin() *Buf {
+	b.pins++
+	return b
 }
 
 // Unpin ends what Pin began.

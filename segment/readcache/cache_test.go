@@ -67,7 +67,7 @@ func TestReadersShare(t *testing.T) {
 					reads = append(reads, read{b, k})
 				}
 				c.Use(b)
-				pins = f.Pin(pins, b, pos, at)
+				pins = append(f.Pin(pins, pos, at), b.Pin())
 				for !b.Has(need) {
 					fill()
 				}
