@@ -313,6 +313,21 @@ func sameLines(want, got []string, clean func(string) string) error {
 	return nil
 }
 
+// decoded are files in Kafka's schemas, and the suite by which there are some.
+var decoded = []struct {
+	name, by, topic, ext, decoder string
+	want                          []string
+}{
+	{"committed offsets", "", "__consumer_offsets", ".log", "--offsets-decoder",
+		[]string{`"type":"1".*"group":`, `"offset":\d+`}},
+	{"aborted transactions", "transactions", "*", ".txnindex", "",
+		[]string{`firstOffset: \d+ .* lastStableOffset: \d+`}},
+	{"states of transactions", "transactions", "__transaction_state", ".log", "--transaction-log-decoder",
+		[]string{`"transactionalId":`, `"transactionStatus":4`}},
+	{"states of share groups", "share-crash", "__share_group_state", ".log", "--share-group-state-decoder",
+		[]string{`"stateBatches":\[\{"firstOffset":`}},
+}
+
 // dumpLogs reads the stopped broker's segment files with Kafka's own dumper.
 func (c *campaign) dumpLogs(ctx context.Context) {
 	const client = "java-tools dump"
@@ -358,17 +373,19 @@ func (c *campaign) dumpLogs(ctx context.Context) {
 			return clean(out)
 		})
 	}
-	step("committed offsets", func() error {
-		logs, err := files("__consumer_offsets", ".log")
-		if err != nil {
-			return err
+	for _, d := range decoded {
+		if d.by != "" && (c.essential != "" || !c.wanted(d.by)) {
+			continue
 		}
-		out, err := dump("--offsets-decoder", "--files", strings.Join(logs, ","))
-		if err != nil {
-			return err
-		}
-		return errors.Join(clean(out), has(out, `"type":"1".*"group":`, `"offset":\d+`))
-	})
+		step(d.name, func() error {
+			found, err := files(d.topic, d.ext)
+			if err != nil {
+				return err
+			}
+			out, err := dump(append(strings.Fields(d.decoder), "--files", strings.Join(found, ","))...)
+			return errors.Join(err, clean(out), has(out, d.want...))
+		})
+	}
 }
 
 // clean fails on what the dumper prints about damage.
