@@ -41,12 +41,27 @@ func TestWorkOfABroker(t *testing.T) {
 			c := short(workload.Consume, p.Addr)
 			c.Topic, c.Client, c.BrokerPid, c.Admin, c.Create = "work", workload.Raw, p.Pid(), p.Admin, false
 			c.Again, c.Warmup = true, 0
+			// Counted around the run: its own first look at the broker comes when answers are flowing already.
+			before := usage(t, p)
 			if r, err = raw.Run(context.Background(), c); err != nil {
 				t.Fatal(err)
 			}
-			if n := r.Broker.Work[result.CopiedBytes]; n < r.ReceivedBytes || n > 2*r.ReceivedBytes {
+			if n := usage(t, p).Since(*before).Work[result.CopiedBytes]; n < r.ReceivedBytes || n > 2*r.ReceivedBytes {
 				t.Errorf("%d bytes copied for %d read", n, r.ReceivedBytes)
 			}
 		})
 	}
+}
+
+func usage(t *testing.T, p *broker.Process) *result.Usage {
+	t.Helper()
+	source, err := result.NewCostSource(p.Pid(), p.Admin)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var u result.Usage
+	if err := source.ReadWork(t.Context(), &u); err != nil {
+		t.Fatal(err)
+	}
+	return &u
 }

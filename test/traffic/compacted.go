@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,6 +24,7 @@ type Compacted struct {
 	*Writers
 	Checker *checker.Compacted
 	topic   Topic
+	reading sync.Mutex // nothing is sent meanwhile
 }
 
 // codecs are those of the producers; each key has one of them.
@@ -37,6 +39,8 @@ func StartCompacted(addr string, topic Topic, seed uint64) *Compacted {
 	}
 	r := rand.New(rand.NewPCG(seed, 77))
 	c.bursts(func() {
+		c.reading.Lock()
+		defer c.reading.Unlock()
 		for range r.IntN(15) {
 			c.send(r.Int32N(topic.Partitions), uint32(r.IntN(compactKeys)), r.IntN(8) == 0, r.IntN(compactRecord))
 		}
@@ -67,8 +71,16 @@ func (c *Compacted) Finish(within time.Duration) error {
 	return c.Writers.Finish(within)
 }
 
-// Check reads the topic from its start to its end as of now.
+// Check reads the topic from its start to its end as of now. Writers rest meanwhile: a record behind that end
+// would let the cleaner take one that the reading has yet to find.
 func (c *Compacted) Check(ctx context.Context, addr string) error {
+	c.reading.Lock()
+	defer c.reading.Unlock()
+	for _, cl := range c.clients {
+		if err := cl.Flush(ctx); err != nil {
+			return err
+		}
+	}
 	places := Places(c.topic)
 	passes := map[checker.Place]*checker.Pass{}
 	for _, p := range places {
