@@ -59,12 +59,6 @@ func (b *brokers) crowd(ctx context.Context, x *record.Experiment, _ *record.Loa
 		}
 	}
 	s.Figures[record.Joining] = time.Since(began).Seconds()
-	// A JVM compiles, and all use their memory for the first time.
-	for _, offsets := range []int{8, 1} {
-		if _, err := c.commitFor(ctx, x.WarmJVM/3, offsets); err != nil {
-			return nil, err
-		}
-	}
 	if v.JVM {
 		if err := c.beatFor(ctx, x.WarmJVM/3, 0); err != nil {
 			return nil, err
@@ -75,6 +69,12 @@ func (b *brokers) crowd(ctx context.Context, x *record.Experiment, _ *record.Loa
 		return nil, err
 	}
 	s.Figures[record.Heartbeats] = cost.CPUSeconds / cost.Seconds
+	// A JVM compiles, and all use their memory for the first time.
+	for _, offsets := range []int{8, 1} {
+		if _, err := c.commitFor(ctx, x.WarmJVM/3, offsets); err != nil {
+			return nil, err
+		}
+	}
 	for _, shape := range []struct {
 		figure  string
 		offsets int
