@@ -21,7 +21,7 @@ RUNS ?= 46
 # make sim: how many seeds; make sim-replay: which one; make mutants: how many at most.
 SEEDS ?= 1000
 SEED ?= 1
-BUDGET ?= 300
+BUDGET ?= 1000
 # make fuzz: how long each target runs.
 FUZZTIME ?= 10s
 
