@@ -64,11 +64,12 @@ func tune(cores int) {
 	if n := cores + 2; runtime.GOMAXPROCS(0) < n {
 		runtime.GOMAXPROCS(n)
 	}
+	usable := usableMemory()
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(max(usableMemory()/heapShare, leastHeap))
+		debug.SetMemoryLimit(max(usable/heapShare, leastHeap))
 	}
 	if os.Getenv("GOGC") == "" {
-		ballast = make([]byte, min(usableMemory()/ballastShare, mostBallast))
+		ballast = make([]byte, min(usable/ballastShare, mostBallast))
 	}
 	raiseFiles()
 	calmMonitor()

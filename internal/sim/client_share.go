@@ -14,7 +14,7 @@ import (
 )
 
 // simSharer is a member of a share group. It accepts, releases, rejects and renews what it gets, by itself or
-// with its next fetch; it takes too long, closes its session, leaves and vanishes.
+// with its next fetch; it takes too long, closes its session and vanishes.
 type simSharer struct {
 	b       *brokerRun
 	g       *shareGroup

@@ -55,7 +55,7 @@ type delivery struct {
 
 const (
 	shareLock = time.Second
-	// shareLimit is so high that no record is given up without members having seen it near to that.
+	// shareLimit is so high that no record is given up in a run.
 	shareLimit = 25
 	shareTerms = 8 // more than a run has lives
 )

@@ -109,7 +109,7 @@ func (t *trial) member(ctx context.Context, c crowd, id int, opts ...kgo.Opt) {
 			kgo.TransactionalID(fmt.Sprintf("%s-%d", c.group, id)), kgo.TransactionTimeout(timeout),
 			kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumerGroup(c.group),
 			kgo.ConsumeTopics(accounts.Name),
-			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.RequireStableFetchOffsets(),
+			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 			kgo.FetchMaxWait(100*time.Millisecond), kgo.RetryTimeout(30*time.Second))...)
 		if err != nil {
 			t.finding("a member: %v", err)

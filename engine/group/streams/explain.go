@@ -1,7 +1,6 @@
 package streams
 
 import (
-	"maps"
 	"slices"
 
 	"millrace/engine/group"
@@ -15,14 +14,13 @@ func (m *members) Explain(to *status.GroupState, left func(timer string) float64
 		to.Obstacle = m.plan.detail
 	}
 	session := float64(m.service.World(m.name).SessionTimeout) / 1000
-	for _, id := range slices.Sorted(maps.Keys(m.members)) {
-		one := m.members[id]
+	for _, one := range m.Members() {
 		now := one.current()
 		h := one.shown()
 		if h.Owes = group.Owes(now.State, now.Epoch == m.TargetEpoch()); h.Owes == "" {
 			continue
 		}
-		h.Silent, h.Left = max(session-left(timerSession+id), 0), left(timerStep+id)
+		h.Silent, h.Left = max(session-left(timerSession+one.ID), 0), left(timerStep+one.ID)
 		for _, s := range slices.Concat(now.Revoking[:]...) {
 			h.Partitions += len(s.Partitions)
 		}

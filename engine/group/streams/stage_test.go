@@ -177,24 +177,6 @@ func (s *stage) sleep(d time.Duration) {
 	s.now = end
 }
 
-// ask serves what scripts ask for. Requests and responses are read as they are sent.
-func (s *stage) ask(req kmsg.Request) kmsg.Response {
-	s.t.Helper()
-	if r, ok := req.(*Request); ok {
-		c := &Request{}
-		if err := c.ReadFrom(r.AppendTo(nil)); err != nil {
-			s.t.Fatal(err)
-		}
-		req = c
-	}
-	resp := s.serve(req)
-	sent := req.ResponseKind()
-	if err := sent.ReadFrom(resp.AppendTo(nil)); err != nil {
-		s.t.Fatal(err)
-	}
-	return sent
-}
-
 func (s *stage) serve(req kmsg.Request) kmsg.Response {
 	s.t.Helper()
 	switch r := req.(type) {

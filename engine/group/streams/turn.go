@@ -166,7 +166,7 @@ func (t *Turn) retarget() (wait string) {
 	if g.TargetEpoch() >= g.Epoch() || g.assigning != nil {
 		return ""
 	}
-	pause := int64(t.AssignmentInterval) // 0: whatever the clock says
+	pause := int64(t.AssignmentInterval)
 	if last := g.target; last != nil && last.At > 0 && clock.Within(t.Now, last.At, pause) {
 		return "Assignment delayed due to the configured assignment interval."
 	}
