@@ -24,72 +24,94 @@ const (
 	crowdInterval = 5 * time.Second // between a member's heartbeats
 	crowdFor      = 20 * time.Second
 	committers    = 100 // groups that commit
+	wideCommit    = 8   // offsets
 )
 
 func (b *brokers) groupLoads() []*record.Load {
-	const what = "10 000 members of one group (KIP-848); commits over 64 connections"
-	return []*record.Load{alone(0, "crowd", what, "", both, b.crowd,
-		most(record.Joining, 10), most(record.Heartbeats, 0.05), goal(record.Commits, 5),
-		goal(record.WideCommits, 5))}
+	return []*record.Load{
+		alone(0, "crowd", "10 000 members of one group (KIP-848)", "", both, b.withCrowd((*crowd).heartbeats),
+			most(record.Joining, 10), most(record.Heartbeats, 0.05)),
+		alone(0, "commits", "offsets of 100 groups, committed over 64 connections", "", both,
+			b.withCrowd((*crowd).commits), goal(record.Commits, 5), goal(record.WideCommits, 5)),
+	}
 }
 
-// crowd has members join until each has its partition, then only heartbeat, and then has offsets committed.
-func (b *brokers) crowd(ctx context.Context, x *record.Experiment, _ *record.Load, v *record.Variant, round int) (
-	*record.Sample, error) {
-	n := b.node(v, fmt.Sprintf("crowd-%d", round))
-	defer discard(n)
-	if _, err := n.Start(ctx, procctl.Answers); err != nil {
-		return nil, err
+// withCrowd measures on a broker of its own, so that no load pays for what another one left, as sessions that expire.
+func (b *brokers) withCrowd(measure func(*crowd, context.Context, *procctl.Node, time.Duration) (figures, error)) func(
+	context.Context, *record.Experiment, *record.Load, *record.Variant, int) (*record.Sample, error) {
+	return func(ctx context.Context, x *record.Experiment, l *record.Load, v *record.Variant, round int) (
+		*record.Sample, error) {
+		n := b.node(v, fmt.Sprintf("%s-%d", l.Name, round))
+		defer discard(n)
+		if _, err := n.Start(ctx, procctl.Answers); err != nil {
+			return nil, err
+		}
+		c, err := newCrowd(ctx, n.Addr)
+		if err != nil {
+			return nil, err
+		}
+		defer c.close()
+		warm := crowdFor // memory is used for the first time
+		if v.JVM {
+			warm = max(warm, x.WarmJVM)
+		}
+		found, err := measure(c, ctx, n, warm)
+		return &record.Sample{Figures: found}, err
 	}
+}
+
+type figures = map[string]float64
+
+// heartbeats has members join until each has its partition, and then only say that they are there.
+func (c *crowd) heartbeats(ctx context.Context, n *procctl.Node, warm time.Duration) (figures, error) {
 	for i := range crowdSize / perTopic {
 		if err := n.CreateTopic(ctx, fmt.Sprintf("crowd-%d", i), perTopic); err != nil {
 			return nil, err
 		}
 	}
-	c, err := newCrowd(ctx, n.Addr)
-	if err != nil {
-		return nil, err
-	}
-	defer c.close()
-	s := &record.Sample{Figures: map[string]float64{}}
 	began := time.Now()
 	for c.settled.Load() < crowdSize {
 		if err := c.each(ctx, c.heartbeat); err != nil {
 			return nil, err
 		}
 	}
-	s.Figures[record.Joining] = time.Since(began).Seconds()
-	if v.JVM {
-		if err := c.beatFor(ctx, x.WarmJVM/3, 0); err != nil {
-			return nil, err
-		}
+	joined := time.Since(began)
+	if err := c.beatFor(ctx, warm/3, 0); err != nil {
+		return nil, err
 	}
 	cost, err := during(ctx, n, func() error { return c.beatFor(ctx, crowdFor, crowdInterval) })
 	if err != nil {
 		return nil, err
 	}
-	s.Figures[record.Heartbeats] = cost.CPUSeconds / cost.Seconds
-	// A JVM compiles, and all use their memory for the first time.
-	for _, offsets := range []int{8, 1} {
-		if _, err := c.commitFor(ctx, x.WarmJVM/3, offsets); err != nil {
+	return figures{record.Joining: joined.Seconds(), record.Heartbeats: cost.CPUSeconds / cost.Seconds}, nil
+}
+
+// commits counts those of one offset, and of eight, for a second of the broker's processor time.
+func (c *crowd) commits(ctx context.Context, n *procctl.Node, warm time.Duration) (figures, error) {
+	if err := n.CreateTopic(ctx, "crowd-0", wideCommit*crowdWorkers); err != nil {
+		return nil, err
+	}
+	for _, offsets := range []int{wideCommit, 1} {
+		if _, err := c.commitFor(ctx, warm/2, offsets); err != nil {
 			return nil, err
 		}
 	}
+	found := figures{}
 	for _, shape := range []struct {
 		figure  string
 		offsets int
-	}{{record.Commits, 1}, {record.WideCommits, 8}} {
+	}{{record.Commits, 1}, {record.WideCommits, wideCommit}} {
 		var commits int64
-		cost, err = during(ctx, n, func() (err error) {
+		cost, err := during(ctx, n, func() (err error) {
 			commits, err = c.commitFor(ctx, crowdFor/2, shape.offsets)
 			return err
 		})
 		if err != nil {
 			return nil, err
 		}
-		s.Figures[shape.figure] = float64(commits) / cost.CPUSeconds
+		found[shape.figure] = float64(commits) / cost.CPUSeconds
 	}
-	return s, nil
+	return found, nil
 }
 
 // beatFor has each member send a heartbeat once in an interval, spread evenly over it.
@@ -228,7 +250,7 @@ func (c *crowd) heartbeat(ctx context.Context, i int) error {
 	if err != nil {
 		return err
 	}
-	if code := resp.ErrorCode; code == kerr.NotCoordinator.Code || code == kerr.CoordinatorLoadInProgress.Code {
+	if notLoaded(resp.ErrorCode) {
 		return wait(ctx, 10*time.Millisecond)
 	}
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
@@ -268,5 +290,16 @@ func (c *crowd) commit(ctx context.Context, i, partitions int, offset int64) err
 	if err != nil {
 		return err
 	}
-	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	code := resp.Topics[0].Partitions[0].ErrorCode
+	if notLoaded(code) {
+		if err := wait(ctx, 10*time.Millisecond); err != nil {
+			return err
+		}
+		return c.commit(ctx, i, partitions, offset)
+	}
+	return kerr.ErrorForCode(code)
+}
+
+func notLoaded(code int16) bool {
+	return code == kerr.NotCoordinator.Code || code == kerr.CoordinatorLoadInProgress.Code
 }
