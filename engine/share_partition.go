@@ -31,7 +31,6 @@ type sharePart struct {
 	waits   []shareWait
 	members []shareMember // that may have records
 	wakes   clock.Instant // when locks are looked at
-	stored  bool          // its start is in the state. Until then it is here alone, and a later one would skip records
 	gone    bool
 
 	set    shareSet
@@ -128,7 +127,7 @@ func (s *sharePart) load(c *Core, then func(c *Core, code protocol.Code)) {
 			s.loaded(c, code)
 			return
 		}
-		s.epoch, s.stored = p.StateEpoch, p.StartOffset >= 0
+		s.epoch = p.StateEpoch
 		s.start(c, p.StartOffset, func(c *Core, start int64) {
 			batches := make([]share.Batch, len(p.StateBatches))
 			for i, b := range p.StateBatches {
@@ -144,8 +143,18 @@ func (s *sharePart) load(c *Core, then func(c *Core, code protocol.Code)) {
 				s.loaded(c, protocol.UnknownServerError)
 				return
 			}
-			s.rules = rules
-			s.loaded(c, protocol.None)
+			begin := func(c *Core, code protocol.Code) {
+				if code == protocol.None {
+					s.rules = rules
+				}
+				s.loaded(c, code)
+			}
+			if p.StartOffset >= 0 || s.gone {
+				begin(c, protocol.None)
+				return
+			}
+			// A start that is found anew, after a crash or by the next session, would skip records.
+			s.write(c, &share.Write{Start: start}, begin)
 		})
 	})
 }
@@ -240,6 +249,23 @@ func (s *sharePart) store(c *Core, w *share.Write, then func(c *Core, code proto
 		then(c, protocol.None)
 		return
 	}
+	s.write(c, w, func(c *Core, code protocol.Code) {
+		if s.gone { // who leads now may have read the state before
+			then(c, protocol.NotLeaderOrFollower)
+			return
+		}
+		s.rules.Written(c.now.Mono, w.Ticket, code == protocol.None, s.limits(c))
+		s.arm(c)
+		if code == protocol.NotLeaderOrFollower {
+			s.end(c)
+		}
+		s.wake(c)
+		then(c, code)
+	})
+}
+
+// write hands a write to the share coordinator.
+func (s *sharePart) write(c *Core, w *share.Write, then func(c *Core, code protocol.Code)) {
 	p := kmsg.NewWriteShareGroupStateRequestTopicPartition()
 	p.Partition, p.StateEpoch, p.LeaderEpoch = s.key.Partition, s.epoch, s.part.epoch
 	p.StartOffset, p.DeliveryCompleteCount = w.Start, w.Complete
@@ -252,17 +278,6 @@ func (s *sharePart) store(c *Core, w *share.Write, then func(c *Core, code proto
 		r.Write(now, tok, s.key, &p, out)
 	}, func(c *Core, resp kmsg.Response) {
 		code := stateCode(protocol.Code(resp.(*kmsg.WriteShareGroupStateResponse).Topics[0].Partitions[0].ErrorCode))
-		if s.gone { // who leads now may have read the state before
-			then(c, protocol.NotLeaderOrFollower)
-			return
-		}
-		s.stored = s.stored || code == protocol.None
-		s.rules.Written(c.now.Mono, w.Ticket, code == protocol.None, s.limits(c))
-		s.arm(c)
-		if code == protocol.NotLeaderOrFollower {
-			s.end(c)
-		}
-		s.wake(c)
 		then(c, code)
 	})
 }
@@ -317,7 +332,7 @@ func (s *sharePart) leave(c *Core, session *share.Session) {
 		return
 	}
 	s.store(c, s.rules.Drop(session.Member, s.limits(c)), func(c *Core, _ protocol.Code) {
-		if len(s.members) == 0 && s.stored {
+		if len(s.members) == 0 {
 			s.end(c)
 		}
 	})

@@ -222,7 +222,7 @@ func TestShareGroupsAreCoordinated(t *testing.T) {
 		}
 		return text + codeOnly(protocol.Code(g.ErrorCode))
 	}
-	a.wants("t-0 at 10 lag 3 t-1 at -1 lag -1 NONE", where())
+	a.wants("t-0 at 10 lag 3 t-1 at 0 lag 0 NONE", where()) // a start is stored before anything is read
 
 	alter := kmsg.NewPtrAlterShareGroupOffsetsRequest()
 	alter.GroupID, alter.Topics = "g", []kmsg.AlterShareGroupOffsetsRequestTopic{{
@@ -238,9 +238,9 @@ func TestShareGroupsAreCoordinated(t *testing.T) {
 	r.now.Mono, r.now.Wall = r.now.Mono.Add(time.Hour), r.now.Wall+3_600_000
 	r.run()
 	a.fd = r.connect(0)
-	a.wants("t-0 at 12 lag 3 t-1 at -1 lag -1 NONE", where()) // it does not expire
+	a.wants("t-0 at 12 lag 3 t-1 at 0 lag 0 NONE", where()) // it does not expire
 	a.wants("NONE", altered())
-	a.wants("t-0 at 3 lag 12 t-1 at -1 lag -1 NONE", where())
+	a.wants("t-0 at 3 lag 12 t-1 at 0 lag 0 NONE", where())
 	a.epoch = 0
 	a.wants("0: 3-14 1", a.fetch(0, 1))
 	a.epoch = share.Final
