@@ -30,6 +30,7 @@ const (
 	OpAccept
 	// OpRecv receives into Mem. Res = bytes, 0 at end of stream. WaitAll: complete
 	// only when Mem is full, or the stream ends or breaks (then Res is what came).
+	// Drained says that there is likely nothing yet, so that it need not be tried at once.
 	OpRecv
 	// OpPoll waits until Fd is readable or closed; holds no memory. Res = poll mask.
 	OpPoll
@@ -70,6 +71,7 @@ const (
 	Dsync                      // see OpWrite
 	ZeroCopy                   // a wish, for OpSend to TCP: the bytes may go out uncopied where that pays
 	Abort                      // see OpShutdown
+	Drained                    // see OpRecv
 )
 
 // Vec is one piece of a gathered send or write: off-heap address and length,

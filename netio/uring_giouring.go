@@ -41,6 +41,7 @@ const (
 	cancelAny = giouring.AsyncCancelAny
 
 	acceptMultishot = giouring.AcceptMultishot
+	recvPollFirst   = giouring.RecvsendPollFirst
 	fsyncDatasync   = giouring.FsyncDatasync
 
 	sendReport = giouring.SendZCReportUsage // kernel 6.2

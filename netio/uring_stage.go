@@ -89,6 +89,9 @@ func (u *uring) fill(e *sqe, slot uint32, op *Op) {
 		if op.Flags&WaitAll != 0 {
 			e.OpcodeFlags = unix.MSG_WAITALL
 		}
+		if op.Flags&Drained != 0 {
+			e.IoPrio = recvPollFirst
+		}
 	case OpPoll:
 		e.OpCode = codePoll
 		e.OpcodeFlags = pollMask

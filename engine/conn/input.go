@@ -95,6 +95,8 @@ func (s *Set) Read(cn *Conn, behind bool) (ended bool) {
 		// The next large frame is likely as large as the last one. With no more of the
 		// stream than that behind it, what follows need not be moved to make room.
 		op.Mem = op.Mem[:in.frame]
+	} else if in.wr == in.rd && cn.due.count() == 1 {
+		op.Flags = netio.Drained // its client likely waits for the answer
 	}
 	in.op = opRecv
 	s.op(op)
