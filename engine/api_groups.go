@@ -64,10 +64,14 @@ func (c *Core) offsetCommit(rq *request.Request, req *kmsg.OffsetCommitRequest) 
 		return len(t.Partitions) == 0 // not answered, as in Kafka
 	})
 	if c.groups.hasTopic() {
-		toGroup(c, rq, req.Group, req, (*group.Coordinator).Commit)
+		toGroup(c, rq, req.Group, rq, commitOffsets)
 		return
 	}
-	c.groups.ensureTopic(c, func(c *Core) { toGroup(c, rq, req.Group, req, (*group.Coordinator).Commit) })
+	c.groups.ensureTopic(c, func(c *Core) { toGroup(c, rq, req.Group, rq, commitOffsets) })
+}
+
+func commitOffsets(g *group.Coordinator, now clock.Now, tok group.Token, rq *request.Request, out *group.Effects) {
+	g.Commit(now, tok, rq.Message.(*kmsg.OffsetCommitRequest), rq.CommitAnswer(), out)
 }
 
 func (c *Core) offsetDelete(rq *request.Request, req *kmsg.OffsetDeleteRequest) {

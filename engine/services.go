@@ -2,6 +2,7 @@ package engine
 
 import (
 	"log/slog"
+	"slices"
 
 	"millrace/engine/admin"
 	"millrace/engine/coord"
@@ -184,6 +185,11 @@ func (l local) Read(offset, end int64, then func(batches []byte, ok bool)) {
 
 // copied is a copy of what was read, whose memory goes back.
 func (c *Core) copied(exts []segment.Extent) (b []byte) {
+	n := 0
+	for _, e := range exts {
+		n += len(e.Mem)
+	}
+	b = slices.Grow(b, n)
 	for _, e := range exts {
 		b = append(b, e.Mem...)
 		c.pool.Release(e.Buf)

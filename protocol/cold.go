@@ -28,18 +28,6 @@ func Decode(key Key, version int16, body []byte) (kmsg.Request, error) {
 	return req, nil
 }
 
-// DecodeCommit is Decode of an OffsetCommit into the memory of an earlier one. Its strings lie in the body.
-func DecodeCommit(req *kmsg.OffsetCommitRequest, version int16, body []byte) error {
-	if _, err := Elements(OffsetCommit, version, body); err != nil {
-		return err
-	}
-	*req = kmsg.OffsetCommitRequest{Version: version, Topics: req.Topics[:0]}
-	if err := req.UnsafeReadFrom(body); err != nil {
-		return fmt.Errorf("%w: %v: %w", ErrMalformed, OffsetCommit, err)
-	}
-	return nil
-}
-
 // Encode appends an answer of the response's version with its size prefix and header.
 func Encode(dst []byte, correlation int32, resp kmsg.Response) []byte {
 	start := len(dst)

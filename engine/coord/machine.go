@@ -51,8 +51,8 @@ type Reply struct {
 // Ticket names a batch on its way to the disk.
 type Ticket uint64
 
-// Append is one batch for a partition of the coordinator's topic: all of it or nothing. The list of records
-// is the machine's again when Appended is called.
+// Append is one batch for a partition of the coordinator's topic: all of it or nothing. The records and their bytes
+// are the machine's again when Appended is called.
 type Append struct {
 	Ticket    Ticket
 	Partition int32

@@ -120,7 +120,7 @@ func TestTargetsInParts(t *testing.T) {
 			code := protocol.NotEnoughReplicas
 			if batches != fail {
 				code = protocol.None
-				s.log = append(s.log, a.Records...)
+				s.log = append(s.log, copyOf(a.Records)...)
 			}
 			s.c.Appended(s.now, a.Ticket, code, &s.out)
 			s.settle()

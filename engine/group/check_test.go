@@ -40,8 +40,8 @@ func (s *stage) offsets(group string) string {
 func (s *stage) check() {
 	stored := 0
 	bytes := 0
-	for _, b := range s.c.batches {
-		bytes += b.size
+	for b := range s.c.batches.All {
+		bytes += (*b).size
 	}
 	for _, p := range s.c.order {
 		if len(p.groups) != len(p.list) {
@@ -58,7 +58,7 @@ func (s *stage) check() {
 	if bytes != s.c.bytes {
 		s.t.Fatalf("%d bytes are charged, %d there", s.c.bytes, bytes)
 	}
-	if stored != s.c.offsets && len(s.c.batches) == 0 { // deleted groups count to the end
+	if stored != s.c.offsets && s.c.batches.Len() == 0 { // deleted groups count to the end
 		s.t.Fatalf("%d offsets counted, %d there", s.c.offsets, stored)
 	}
 }
@@ -68,7 +68,7 @@ func (g *group) weighed() int {
 	offsets := 0
 	for topic, slots := range g.offsets.topics {
 		offsets += topicCost + len(topic)
-		for _, s := range slots {
+		for _, s := range slots.all {
 			offsets += slotCost + len(s.metadata)
 		}
 	}
@@ -140,7 +140,7 @@ func (g *group) check1(t *testing.T) (stored int) {
 		t.Fatalf("%v with %d members, leader %q", g.state, n, g.leader)
 	}
 	for _, slots := range g.offsets.topics {
-		for _, s := range slots {
+		for _, s := range slots.all {
 			if s.stored {
 				stored++
 			} else if s.inFlight == 0 {

@@ -198,7 +198,7 @@ func (w *rolled) commit(p *reader) {
 	r.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{part}}}
 	tok := w.token(p)
 	w.asked[tok].offset = w.last
-	w.c.Commit(w.now, tok, r, &w.out)
+	w.c.Commit(w.now, tok, r, new(kmsg.OffsetCommitResponse), &w.out)
 	w.take()
 }
 
@@ -290,7 +290,7 @@ func (w *rolled) store(n int, code protocol.Code) {
 		a := w.onWay[0]
 		w.onWay = w.onWay[1:]
 		if code == protocol.None {
-			w.log = append(w.log, a.Records...)
+			w.log = append(w.log, copyOf(a.Records)...)
 		}
 		w.c.Appended(w.now, a.Ticket, code, &w.out)
 		w.take()
@@ -299,7 +299,7 @@ func (w *rolled) store(n int, code protocol.Code) {
 
 func (w *rolled) kill() {
 	for _, a := range w.onWay[:w.r.IntN(len(w.onWay)+1)] {
-		w.log = append(w.log, a.Records...)
+		w.log = append(w.log, copyOf(a.Records)...)
 	}
 	w.onWay, w.asked = nil, map[Token]*question{}
 	for _, p := range w.all {

@@ -23,8 +23,7 @@ type Coordinator struct {
 	partitions map[int32]*partition // of them, that this core owns
 	order      []*partition         // the same, by time of arrival
 	timers     timers
-	batches    map[Ticket]*batch
-	lastTicket Ticket
+	batches    spare.Slots[*batch] // by their tickets
 	commits    spare.Structs[commitTask]
 	random     *rand.ChaCha8
 	offsets    int // stored, of all groups
@@ -59,10 +58,9 @@ type partition struct {
 
 // batch is records on their way to the disk, and what happens then.
 type batch struct {
-	ticket Ticket
-	size   int
-	done   func(protocol.Code)
-	also   []func(protocol.Code)
+	size int
+	done func(protocol.Code)
+	also []func(protocol.Code)
 }
 
 func (b *batch) then(f func(protocol.Code)) { b.also = append(b.also, f) }
@@ -76,7 +74,6 @@ func New(o Options) *Coordinator {
 	return &Coordinator{
 		o:          o,
 		partitions: make(map[int32]*partition),
-		batches:    make(map[Ticket]*batch),
 		random:     rand.NewChaCha8(seed),
 	}
 }
@@ -124,14 +121,12 @@ func (c *Coordinator) append(p *partition, records []Record, done func(protocol.
 }
 
 func (c *Coordinator) send(p *partition, records []Record, b *batch) {
-	c.lastTicket++
-	b.ticket, b.size = c.lastTicket, 0
+	b.size = 0
 	for i := range records {
 		b.size += recordSize(&records[i])
 	}
 	c.bytes += b.size
-	c.batches[b.ticket] = b
-	c.out.Appends = append(c.out.Appends, Append{Ticket: b.ticket, Partition: p.id, Records: records})
+	c.out.Appends = append(c.out.Appends, Append{Ticket: Ticket(c.batches.Put(b)), Partition: p.id, Records: records})
 }
 
 // pieceMax is the most that a batch of appendAll has, whatever __consumer_offsets would take:
@@ -180,9 +175,7 @@ func chunk(records []Record, limit int) int {
 // which it never becomes readable. It releases the replies that waited.
 func (c *Coordinator) Appended(now clock.Now, t Ticket, code protocol.Code, out *Effects) {
 	c.begin(now, out)
-	b := c.batches[t]
-	invariant.Checkf(b != nil, "group: ticket %d is not under way", t)
-	delete(c.batches, t)
+	b := c.batches.Take(uint32(t))
 	c.bytes -= b.size
 	if code != protocol.None {
 		c.notStored(code)
@@ -285,7 +278,7 @@ func (c *Coordinator) Each(visit func(group, topic string, partition int32,
 	for _, p := range c.order {
 		for _, g := range p.list {
 			for topic, slots := range g.offsets.topics {
-				for n, s := range slots {
+				for n, s := range slots.all {
 					if s.stored {
 						visit(g.name, topic, n, s.offset, s.at)
 					}
@@ -298,7 +291,7 @@ func (c *Coordinator) Each(visit func(group, topic string, partition int32,
 // Stats returns the figures.
 func (c *Coordinator) Stats() Stats {
 	s := Stats{
-		Offsets: c.offsets, Pending: len(c.batches), Skipped: c.skipped, Bad: c.bad,
+		Offsets: c.offsets, Pending: c.batches.Len(), Skipped: c.skipped, Bad: c.bad,
 	}
 	for _, p := range c.order {
 		for _, g := range p.list {

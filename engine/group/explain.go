@@ -39,8 +39,8 @@ func (c *Coordinator) Explain(now clock.Now, name string) *status.GroupState {
 		g.explain(now, s)
 	}
 	for _, topic := range sortedKeys(g.offsets.topics) {
-		for _, n := range sortedKeys(g.offsets.topics[topic]) {
-			if at := g.offsets.topics[topic][n]; at.stored && (s.Commit == nil || at.at > s.Commit.At) {
+		for n, at := range g.offsets.topics[topic].all {
+			if at.stored && (s.Commit == nil || at.at > s.Commit.At) {
 				s.Commit = &status.GroupCommit{Topic: topic, Partition: n, Offset: at.offset, At: at.at}
 			}
 		}

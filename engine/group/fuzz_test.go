@@ -13,7 +13,7 @@ import (
 // FuzzLoad: whatever lies in __consumer_offsets, loading neither panics nor leaves a
 // coordinator that does.
 func FuzzLoad(f *testing.F) {
-	o := offsetRecord("g", "t", 1, &commit{offset: 5, deadline: -1, metadata: "m"})
+	o := new(staged).record("g", "t", 1, &commit{offset: 5, deadline: -1, metadata: "m"})
 	f.Add(o.Key, o.Value, true)
 	f.Add(o.Key, []byte(nil), false)
 	name := "range"

@@ -113,7 +113,7 @@ func TestLoadVersions(t *testing.T) {
 				Subscription: subscribe("t"), Assignment: []byte("x")}}}
 		s.c.Load(p, entry(gk.AppendTo(nil), gv.AppendTo(nil)))
 		g := s.c.partitions[p].groups["g"]
-		slot := g.offsets.topics["t"][int32(v)]
+		slot := g.offsets.topics["t"].at(int32(v))
 		m := g.members["a-1"]
 		if slot.offset != 100+int64(v) || slot.at != 5 || slot.metadata != "m" ||
 			(slot.epoch == 7) != (v >= 3) || (slot.deadline == 6) != (v == 1) ||
@@ -306,8 +306,8 @@ func TestKafkasRecords(t *testing.T) {
 	} {
 		value, _ := hex.DecodeString(kafka)
 		s.c.Load(p, entry(offsetKey("g", "t", 1), value))
-		slot := s.c.partitions[p].groups["g"].offsets.topics["t"][1]
-		if got := offsetRecord("g", "t", 1, &slot.commit); hex.EncodeToString(got.Value) != kafka {
+		slot := s.c.partitions[p].groups["g"].offsets.topics["t"].at(1)
+		if got := new(staged).record("g", "t", 1, &slot.commit); hex.EncodeToString(got.Value) != kafka {
 			t.Errorf("offset: got  %x\nwant %s", got.Value, kafka)
 		}
 	}

@@ -94,7 +94,7 @@ func (l *local) ask(req kmsg.Request) kmsg.Response {
 	case *kmsg.LeaveGroupRequest:
 		l.c.Leave(l.now, tok, r, &l.out)
 	case *kmsg.OffsetCommitRequest:
-		l.c.Commit(l.now, tok, r, &l.out)
+		l.c.Commit(l.now, tok, r, new(kmsg.OffsetCommitResponse), &l.out)
 	case *kmsg.OffsetFetchRequest:
 		return FetchAnswer(r, []kmsg.OffsetFetchResponseGroup{l.c.FetchOffsets(r.Version, r.RequireStable, &r.Groups[0])})
 	case *kmsg.DescribeGroupsRequest:

@@ -124,7 +124,7 @@ func (s *stage) write(code protocol.Code) {
 	s.onWay = nil
 	for _, a := range way {
 		if code == protocol.None {
-			s.log = append(s.log, a.Records...)
+			s.log = append(s.log, copyOf(a.Records)...)
 		}
 		s.c.Appended(s.now, a.Ticket, code, &s.out)
 	}

@@ -340,7 +340,7 @@ func (c *Coordinator) Unload(now clock.Now, partitionID int32, out *Effects) {
 			g.failSync(m, protocol.NotCoordinator)
 		}
 		for _, slots := range g.offsets.topics {
-			for _, s := range slots {
+			for _, s := range slots.all {
 				g.offsets.count(s.stored, false)
 			}
 		}

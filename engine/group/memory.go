@@ -106,7 +106,7 @@ func (g *group) spareCommit(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetComm
 			if p.Metadata != nil {
 				n += len(*p.Metadata)
 			}
-			if s := slots[p.Partition]; pending {
+			if s := slots.at(p.Partition); pending {
 				n += pendingOffsetCost
 			} else if s != nil {
 				n -= len(s.metadata)

@@ -85,7 +85,7 @@ func TestChargeIsTrue(t *testing.T) {
 		r.Version, r.Group, r.Generation = 8, group, -1
 		r.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: topic,
 			Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: int32(n)}}}}
-		s.c.Commit(s.now, 1, r, &s.out)
+		s.c.Commit(s.now, 1, r, new(kmsg.OffsetCommitResponse), &s.out)
 	}
 	join := func(s *stage, group string, instance *string) {
 		r := kmsg.NewPtrJoinGroupRequest()

@@ -2,6 +2,7 @@ package group
 
 import (
 	"iter"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -18,11 +19,12 @@ const (
 	commitByID        = 10 // topics by id
 )
 
-// Commit answers OffsetCommit when the offsets are durable.
+// Commit answers OffsetCommit when the offsets are durable. The answer is made in resp, whatever that held, and
+// shares strings with the request.
 func (c *Coordinator) Commit(now clock.Now, tok Token, req *kmsg.OffsetCommitRequest,
-	out *Effects) {
+	resp *kmsg.OffsetCommitResponse, out *Effects) {
 	c.begin(now, out)
-	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
+	resp.Version = req.Version
 	valid := c.resolveCommits(req, resp)
 	if valid == 0 {
 		c.reply(tok, resp)
@@ -43,7 +45,8 @@ func (c *Coordinator) Commit(now clock.Now, tok Token, req *kmsg.OffsetCommitReq
 	}
 	t := c.commits.Get()
 	t.g, t.tok, t.resp = g, tok, resp
-	t.changes, t.records = g.stage(req, resp, nil, t.changes[:0], t.records[:0])
+	t.reset(valid)
+	g.stage(req, resp, nil, &t.staged)
 	if n := len(t.records); n == 0 || chunk(t.records, min(c.o.BatchMax(), pieceMax)) < n {
 		c.appendAll(g.home, t.records, t.apply, func(protocol.Code) { t.answer() })
 		return
@@ -60,14 +63,29 @@ func (c *Coordinator) Commit(now clock.Now, tok Token, req *kmsg.OffsetCommitReq
 // commitTask is a commit on its way to the disk. Those of a few offsets are used again.
 type commitTask struct {
 	batch
-	g       *group
-	tok     Token
-	resp    *kmsg.OffsetCommitResponse
-	changes []change
-	records []Record
+	g    *group
+	tok  Token
+	resp *kmsg.OffsetCommitResponse
+	staged
 }
 
-const fewOffsets = 32
+// staged are offsets that are about to be written.
+type staged struct {
+	changes []change
+	records []Record // one for each
+	bytes   []byte   // of the last records
+}
+
+// reset forgets them, and makes room for n.
+func (s *staged) reset(n int) {
+	s.changes, s.records, s.bytes = slices.Grow(s.changes[:0], n), slices.Grow(s.records[:0], n), s.bytes[:0]
+}
+
+// What a task may hold that is used again.
+const (
+	fewOffsets = 64
+	fewBytes   = 16 << 10
+)
 
 func (t *commitTask) apply(from, to int, code protocol.Code) {
 	for i := from; i < to; i++ {
@@ -80,7 +98,7 @@ func (t *commitTask) answer() {
 	c := t.g.c
 	t.g.forgetIfBlank()
 	c.reply(t.tok, t.resp)
-	if len(t.changes) <= fewOffsets {
+	if cap(t.changes) <= fewOffsets && cap(t.bytes) <= fewBytes {
 		t.g, t.resp = nil, nil
 		clear(t.changes)
 		c.commits.Put(t)
@@ -89,7 +107,7 @@ func (t *commitTask) answer() {
 
 // resolveCommits makes the partitions of the answer, and counts those without an error.
 func (c *Coordinator) resolveCommits(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse) (valid int) {
-	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
+	resp.Topics = slices.Grow(resp.Topics[:0], len(req.Topics))[:len(req.Topics)]
 	for i := range req.Topics {
 		valid += c.resolveCommit(req, &req.Topics[i], &resp.Topics[i])
 	}
@@ -97,8 +115,7 @@ func (c *Coordinator) resolveCommits(req *kmsg.OffsetCommitRequest, resp *kmsg.O
 }
 
 // stage appends the changes and records of the partitions that have no error yet.
-func (g *group) stage(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse,
-	txn *coord.Txn, changes []change, records []Record) ([]change, []Record) {
+func (g *group) stage(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, txn *coord.Txn, s *staged) {
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
@@ -119,18 +136,17 @@ func (g *group) stage(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResp
 				ch = g.offsets.suspend(t.Topic, p.Partition, txn.Producer, to)
 			}
 			ch.commit, ch.code = to, &t.Partitions[j].ErrorCode
-			changes = append(changes, ch)
-			records = append(records, offsetRecord(g.name, ch.topic, ch.partition, &ch.commit))
+			s.changes = append(s.changes, ch)
+			s.records = append(s.records, s.record(g.name, ch.topic, ch.partition, &ch.commit))
 		}
 	}
-	return changes, records
 }
 
 // resolveCommit fills one topic of the answer with the errors that the topic itself
 // gives, and counts the partitions without one.
 func (c *Coordinator) resolveCommit(req *kmsg.OffsetCommitRequest,
 	t *kmsg.OffsetCommitRequestTopic, to *kmsg.OffsetCommitResponseTopic) (valid int) {
-	to.Topic, to.TopicID = strings.Clone(t.Topic), t.TopicID
+	to.Topic, to.TopicID = t.Topic, t.TopicID
 	var partitions int32
 	known, unknown := false, protocol.UnknownTopicOrPartition
 	if req.Version >= commitByID {
@@ -139,7 +155,7 @@ func (c *Coordinator) resolveCommit(req *kmsg.OffsetCommitRequest,
 	} else {
 		to.TopicID, partitions, known = c.o.Topics.ByName(t.Topic)
 	}
-	to.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
+	to.Partitions = slices.Grow(to.Partitions[:0], len(t.Partitions))[:len(t.Partitions)]
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
 		code := protocol.None

@@ -127,7 +127,7 @@ func (g *group) fetch(topic string, n int32, id protocol.TopicID,
 		if stable && g.offsets.isPending(topic, n) {
 			return unstable(n)
 		}
-		if s := g.offsets.topics[topic][n]; s != nil && s.stored && !s.strange(id) {
+		if s := g.offsets.topics[topic].at(n); s != nil && s.stored && !s.strange(id) {
 			return fetched(n, s)
 		}
 	}
@@ -164,9 +164,8 @@ func (g *group) fetchAll(version int16, stable bool) []kmsg.OffsetFetchResponseG
 		}
 		t := kmsg.NewOffsetFetchResponseGroupTopic()
 		t.Topic, t.TopicID = topic, id
-		slots := g.offsets.topics[topic]
-		for _, n := range sortedKeys(slots) {
-			switch s := slots[n]; {
+		for n, s := range g.offsets.topics[topic].all {
+			switch {
 			case !s.stored || s.strange(id):
 			case stable && g.offsets.isPending(topic, n):
 				t.Partitions = append(t.Partitions, unstable(n))

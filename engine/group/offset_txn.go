@@ -1,6 +1,8 @@
 package group
 
 import (
+	"strings"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/coord"
@@ -37,7 +39,10 @@ func (c *Coordinator) CommitInTxn(now clock.Now, tok Token, txn coord.Txn, req *
 		answer()
 		return
 	}
-	changes, records := g.stage(plain, resp, &txn, nil, nil)
+	var s staged
+	s.reset(valid)
+	g.stage(plain, resp, &txn, &s)
+	changes, records := s.changes, s.records
 	if len(records) == 0 {
 		g.forgetIfBlank()
 		answer()
@@ -62,7 +67,7 @@ func ofTxn(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
 	to.Topics = make([]kmsg.OffsetCommitRequestTopic, len(req.Topics))
 	for i := range req.Topics {
 		t := &to.Topics[i]
-		t.Topic = req.Topics[i].Topic
+		t.Topic = strings.Clone(req.Topics[i].Topic) // pending offsets keep it
 		t.Partitions = make([]kmsg.OffsetCommitRequestTopicPartition, len(req.Topics[i].Partitions))
 		for j, p := range req.Topics[i].Partitions {
 			t.Partitions[j] = kmsg.OffsetCommitRequestTopicPartition{

@@ -94,7 +94,7 @@ func (c *Coordinator) loadPlain(p *partition, key, value []byte) bool {
 		g = c.newGroup(p, string(name))
 		g.since = -1
 	}
-	s := g.offsets.topics[string(topic)][n]
+	s := g.offsets.topics[string(topic)].at(n)
 	if s == nil {
 		ch := g.offsets.reserve(string(topic), n, false)
 		ch.commit = to

@@ -41,7 +41,7 @@ func (l *ledger) commitIn(producer int64, partition int32, offset int64) {
 // take has the log take what the coordinator wrote, in order; it becomes durable later.
 func (l *ledger) take() {
 	for _, a := range l.out.Appends {
-		a.Records = slices.Clone(a.Records)
+		a.Records = copyOf(a.Records)
 		l.flow = append(l.flow, func() {
 			code := protocol.None
 			if l.tok%7 == 0 && a.Records[0].Value != nil {
@@ -170,4 +170,12 @@ func TestPendingOffsetsKeepTheGroup(t *testing.T) {
 	if list, _ := l.c.List(nil, nil, nil); len(list) > 0 {
 		t.Error("the group is there for ever")
 	}
+}
+
+// copyOf is what a log keeps of records, whose memory the coordinator uses again.
+func copyOf(records []Record) (kept []Record) {
+	for _, r := range records {
+		kept = append(kept, Record{Key: slices.Clone(r.Key), Value: slices.Clone(r.Value)})
+	}
+	return kept
 }

@@ -197,7 +197,7 @@ func (w *world) send(p *person, kind string) {
 		part.Offset = w.last
 		r.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t",
 			Partitions: []kmsg.OffsetCommitRequestTopicPartition{part}}}
-		w.c.Commit(w.now, tok, r, &w.out)
+		w.c.Commit(w.now, tok, r, new(kmsg.OffsetCommitResponse), &w.out)
 	case "leave":
 		p.stable = false
 		r := kmsg.NewPtrLeaveGroupRequest()
@@ -289,7 +289,7 @@ func (w *world) disk(n int, code protocol.Code) {
 		a := w.onWay[0]
 		w.onWay = w.onWay[1:]
 		if code == protocol.None {
-			w.log = append(w.log, a.Records...)
+			w.log = append(w.log, copyOf(a.Records)...)
 		}
 		w.c.Appended(w.now, a.Ticket, code, &w.out)
 		w.take()
@@ -300,7 +300,7 @@ func (w *world) disk(n int, code protocol.Code) {
 // durable all the same.
 func (w *world) kill() {
 	for _, a := range w.onWay[:w.r.IntN(len(w.onWay)+1)] {
-		w.log = append(w.log, a.Records...)
+		w.log = append(w.log, copyOf(a.Records)...)
 	}
 	w.onWay = nil
 	for _, a := range w.asked {

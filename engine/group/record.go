@@ -42,7 +42,8 @@ func groupKey(group string) []byte {
 	return k.AppendTo(nil)
 }
 
-func offsetRecord(group, topic string, partition int32, c *commit) Record {
+// record makes that of an offset, in the memory of s.
+func (s *staged) record(group, topic string, partition int32, c *commit) Record {
 	v := kmsg.OffsetCommitValue{
 		Version: offsetValueVersion, Offset: c.offset, LeaderEpoch: c.epoch,
 		Metadata: c.metadata, CommitTimestamp: c.at, ExpireTimestamp: c.deadline,
@@ -51,8 +52,14 @@ func offsetRecord(group, topic string, partition int32, c *commit) Record {
 	if c.deadline >= 0 {
 		v.Version = offsetValueWithDeadline
 	}
-	value := v.AppendTo(make([]byte, 0, offsetValueFixed+len(c.metadata)))
-	return Record{Key: offsetKey(group, topic, partition), Value: value}
+	n := offsetKeyFixed + len(group) + len(topic) + offsetValueFixed + len(c.metadata)
+	if cap(s.bytes)-len(s.bytes) < n {
+		s.bytes = make([]byte, 0, max(n, min(2*cap(s.bytes), pieceMax))) // earlier records keep theirs
+	}
+	k := kmsg.OffsetCommitKey{Version: offsetKeyVersion, Group: group, Topic: topic, Partition: partition}
+	from, withKey := len(s.bytes), k.AppendTo(s.bytes)
+	s.bytes = v.AppendTo(withKey)
+	return Record{Key: withKey[from:], Value: s.bytes[len(withKey):]}
 }
 
 // emptyRecord is the record of a group that nobody joined yet.

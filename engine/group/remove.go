@@ -27,9 +27,8 @@ type removed struct {
 // stored is chosen, too: the tombstone comes after it.
 func (r *removal) offsets(g *group, pick func(topic string, n int32, s *slot) bool) {
 	for _, topic := range sortedKeys(g.offsets.topics) {
-		slots := g.offsets.topics[topic]
-		for _, n := range sortedKeys(slots) {
-			if s := slots[n]; s.wanted && pick(topic, n, s) {
+		for n, s := range g.offsets.topics[topic].all {
+			if s.wanted && pick(topic, n, s) {
 				r.removed = append(r.removed, removed{g, g.offsets.reserve(topic, n, true)})
 				r.records = append(r.records, Record{Key: offsetKey(g.name, topic, n)})
 			}
@@ -40,7 +39,7 @@ func (r *removal) offsets(g *group, pick func(topic string, n int32, s *slot) bo
 // pending adds those that only open transactions have so far. It comes before offsets.
 func (r *removal) pending(g *group, pick func(topic string, n int32, _ *slot) bool) {
 	for _, at := range slices.SortedFunc(maps.Keys(g.offsets.pending), place.compare) {
-		s := g.offsets.topics[at.topic][at.partition]
+		s := g.offsets.topics[at.topic].at(at.partition)
 		if (s == nil || !s.wanted) && pick(at.topic, at.partition, nil) {
 			r.removed = append(r.removed, removed{g, g.offsets.reserve(at.topic, at.partition, true)})
 			r.records = append(r.records, Record{Key: offsetKey(g.name, at.topic, at.partition)})
@@ -286,7 +285,7 @@ func (g *group) expireOffsets(r *removal) (all bool) {
 		return expires && old && !g.subscribes(topic)
 	})
 	for _, slots := range g.offsets.topics {
-		for _, s := range slots {
+		for _, s := range slots.all {
 			all = all && !s.wanted
 		}
 	}

@@ -30,8 +30,7 @@ func held(c *Coordinator) string {
 				fmt.Fprintf(&b, " %s/%v/%x", m.id, m.session, m.assignment)
 			}
 			for _, t := range slices.Sorted(maps.Keys(g.offsets.topics)) {
-				for _, n := range slices.Sorted(maps.Keys(g.offsets.topics[t])) {
-					s := g.offsets.topics[t][n]
+				for n, s := range g.offsets.topics[t].all {
 					fmt.Fprintf(&b, " %s-%d=%+v/%v/%v/%d", t, n, s.commit, s.stored, s.wanted, s.inFlight)
 				}
 			}
@@ -131,7 +130,7 @@ func TestPlainOffsetsAreRead(t *testing.T) {
 		{offset: 0, at: now, deadline: -1, epoch: 0, topicID: protocol.TopicID{1, 2},
 			metadata: strings.Repeat("x", 300)},
 	} {
-		r := offsetRecord("group", "topic", 12, &c)
+		r := new(staged).record("group", "topic", 12, &c)
 		g, topic, n, ok := parseOffsetKey(r.Key)
 		if !ok || string(g) != "group" || string(topic) != "topic" || n != 12 {
 			t.Errorf("key: %q %q %d %v", g, topic, n, ok)
@@ -148,7 +147,7 @@ func TestPlainOffsetsAreRead(t *testing.T) {
 }
 
 func FuzzPlainOffset(f *testing.F) {
-	r := offsetRecord("g", "t", 1, &commit{offset: 5, deadline: -1, metadata: "m"})
+	r := new(staged).record("g", "t", 1, &commit{offset: 5, deadline: -1, metadata: "m"})
 	f.Add(r.Key, r.Value)
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		parseOffsetKey(key)

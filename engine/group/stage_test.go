@@ -261,7 +261,7 @@ func (s *stage) commit(who string, a args) {
 		t.Partitions = append(t.Partitions, p)
 		r.Topics = append(r.Topics, t)
 	}
-	s.c.Commit(s.now, s.ask(strings.TrimSpace(who+" commit")), r, &s.out)
+	s.c.Commit(s.now, s.ask(strings.TrimSpace(who+" commit")), r, new(kmsg.OffsetCommitResponse), &s.out)
 }
 
 func (s *stage) look(what, who string, a args) {

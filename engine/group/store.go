@@ -11,7 +11,7 @@ import (
 type offsetStore struct {
 	c      *Coordinator
 	home   *partition
-	topics map[string]map[int32]*slot
+	topics map[string]*slots
 	// pending are offsets of open transactions, by the order of their records in the log.
 	pending map[place][]*pendingOffset
 	bytes   int  // held, by estimate
@@ -48,30 +48,32 @@ type change struct {
 	pending   *pendingOffset // it is part of a transaction, and has no slot yet
 }
 
-// at is the slot of a partition, which is made if need be, and its topic's name.
-func (o *offsetStore) at(topic string, partition int32) (*slot, string) {
-	slots := o.topics[topic]
-	if slots == nil {
+// of are the slots of a topic, which are made if need be: one of them must be asked for then.
+func (o *offsetStore) of(topic string) *slots {
+	t := o.topics[topic]
+	if t == nil {
 		if o.topics == nil {
-			o.topics = make(map[string]map[int32]*slot)
+			o.topics = make(map[string]*slots)
 		}
-		topic = strings.Clone(topic)
-		slots = make(map[int32]*slot)
-		o.topics[topic] = slots
+		t = &slots{topic: strings.Clone(topic)}
+		o.topics[t.topic] = t
 		o.charge(topicCost + len(topic))
 	}
-	s := slots[partition]
-	if s == nil {
-		s = new(slot)
-		slots[partition] = s
-		o.charge(slotCost)
+	return t
+}
+
+// at is the slot of a partition, which is made if need be.
+func (o *offsetStore) at(t *slots, partition int32) *slot {
+	if s := t.at(partition); s != nil {
+		return s
 	}
-	return s, topic
+	o.charge(slotCost)
+	return t.add(partition)
 }
 
 // put makes an offset readable that is durable.
 func (o *offsetStore) put(topic string, partition int32, c commit) {
-	s, _ := o.at(topic, partition)
+	s := o.at(o.of(topic), partition)
 	o.charge(len(c.metadata) - len(s.metadata))
 	o.count(s.stored, true)
 	s.commit, s.stored = c, true
@@ -80,10 +82,11 @@ func (o *offsetStore) put(topic string, partition int32, c commit) {
 
 // reserve returns the change that will write a slot, making the slot if need be.
 func (o *offsetStore) reserve(topic string, partition int32, drop bool) change {
-	s, topic := o.at(topic, partition)
+	t := o.of(topic)
+	s := o.at(t, partition)
 	s.inFlight++
 	s.wanted = !drop
-	return change{in: o, topic: topic, partition: partition, slot: s, drop: drop}
+	return change{in: o, topic: t.topic, partition: partition, slot: s, drop: drop}
 }
 
 // apply makes a change readable that is durable, or forgets it.
@@ -102,9 +105,9 @@ func (ch *change) apply(code protocol.Code) {
 	}
 	s.wanted = s.stored
 	if !s.stored {
-		delete(o.topics[ch.topic], ch.partition)
+		o.topics[ch.topic].remove(ch.partition)
 		o.charge(-slotCost)
-		if len(o.topics[ch.topic]) == 0 {
+		if o.topics[ch.topic].count == 0 {
 			delete(o.topics, ch.topic)
 			o.charge(-topicCost - len(ch.topic))
 		}

@@ -193,7 +193,7 @@ func (s *stage) finish(code protocol.Code) {
 	s.onWay = nil
 	for _, a := range way {
 		if code == protocol.None {
-			s.log = append(s.log, a.Records...)
+			s.log = append(s.log, copyOf(a.Records)...)
 			for _, r := range a.Records {
 				s.say("stored %s", s.record(r))
 			}

@@ -281,7 +281,7 @@ func (l *items) String() string {
 // Short bounds what clients put into the log.
 func Short(s string) string {
 	if len(s) <= shortMax {
-		return s
+		return strings.Clone(s) // the log is written later, when a request may be gone
 	}
 	return strings.ToValidUTF8(s[:shortMax], "") + "…"
 }

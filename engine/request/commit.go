@@ -4,20 +4,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/conn"
-	"millrace/protocol"
+	"millrace/protocol/hot"
 )
 
 // commit is an OffsetCommit, the most frequent request beside Produce and Fetch. With its answer all of its
 // memory, that of its strings too, becomes the next one's.
 type commit struct {
 	Request
-	message kmsg.OffsetCommitRequest
+	message hot.CommitRequest
+	answer  kmsg.OffsetCommitResponse
 	body    []byte
 	reply   func(kmsg.Response)
 }
 
-// smallCommit bounds the bodies of which memory is kept so.
-const smallCommit = 1 << 10
+// CommitAnswer is memory for the answer to an OffsetCommit. It may hold an earlier one.
+func (rq *Request) CommitAnswer() *kmsg.OffsetCommitResponse {
+	if rq.in != nil {
+		return &rq.in.answer
+	}
+	return new(kmsg.OffsetCommitResponse)
+}
 
 func (c *Core) decodeCommit(f *conn.Frame) *Request {
 	t := c.commits.Get()
@@ -25,11 +31,11 @@ func (c *Core) decodeCommit(f *conn.Frame) *Request {
 		t.reply = t.Answer
 	}
 	t.Request = Request{
-		Session: f.Session, Key: f.Key, Version: f.Version, Message: &t.message,
+		Session: f.Session, Key: f.Key, Version: f.Version, Message: &t.message.OffsetCommitRequest,
 		correlation: f.Correlation, core: c, to: f.To, in: t,
 	}
 	t.body = append(t.body[:0], f.Body...)
-	if protocol.DecodeCommit(&t.message, f.Version, t.body) != nil {
+	if t.message.Parse(f.Version, t.body) != nil {
 		c.Net.Malformed(f)
 		return nil
 	}

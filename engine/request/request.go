@@ -9,6 +9,7 @@ import (
 	"millrace/internal/logbuf"
 	"millrace/internal/spare"
 	"millrace/protocol"
+	"millrace/protocol/hot"
 )
 
 // Core is what requests need of their core.
@@ -40,7 +41,7 @@ type Request struct {
 // Decode makes a request of a frame; nil: it cannot be read, and its connection ends. The body is
 // copied: decoded byte slices lie in it for as long as the handler likes.
 func (c *Core) Decode(f *conn.Frame) *Request {
-	if f.Key == protocol.OffsetCommit && len(f.Body) <= smallCommit {
+	if f.Key == protocol.OffsetCommit && len(f.Body) <= hot.CommitMax {
 		return c.decodeCommit(f)
 	}
 	rq := &Request{

@@ -91,7 +91,7 @@ func (l *local) answer(req kmsg.Request) kmsg.Response {
 		found := l.c.FetchOffsets(r.Version, false, &r.Groups[0])
 		return group.FetchAnswer(r, []kmsg.OffsetFetchResponseGroup{found})
 	case *kmsg.OffsetCommitRequest:
-		l.c.Commit(l.time(), tok, r, &l.out)
+		l.c.Commit(l.time(), tok, r, new(kmsg.OffsetCommitResponse), &l.out)
 	case *kmsg.OffsetDeleteRequest:
 		l.c.DeleteOffsets(l.time(), tok, r, &l.out)
 	case *kmsg.DeleteGroupsRequest:
