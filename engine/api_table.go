@@ -47,6 +47,8 @@ var (
 	overlaps = conn.Rule{Served: true, Overlaps: true}
 	alone    = conn.Rule{Served: true, Copied: true}
 	early    = conn.Rule{Served: true, Copied: true, Early: true}
+	// Clients that commit without waiting would get one commit for each flush.
+	pipelined = conn.Rule{Served: true, Copied: true, Pipelined: true}
 	// What waits for other clients takes no part of what copies may have: they would wait for each
 	// other. The coordinator counts it.
 	together = conn.Rule{Served: true}
@@ -93,7 +95,7 @@ func init() {
 		protocol.SyncGroup:       {cold((*Core).syncGroup), together, []need{readGroup}},
 		protocol.Heartbeat:       {cold((*Core).heartbeat), alone, []need{readGroup}},
 		protocol.LeaveGroup:      {cold((*Core).leaveGroup), alone, []need{readGroup}},
-		protocol.OffsetCommit:    {cold((*Core).offsetCommit), alone, []need{readGroup, readTopic}},
+		protocol.OffsetCommit:    {cold((*Core).offsetCommit), pipelined, []need{readGroup, readTopic}},
 		protocol.OffsetFetch:     {cold((*Core).offsetFetch), alone, []need{describeGroup, describeTopic}},
 		protocol.OffsetDelete:    {cold((*Core).offsetDelete), alone, []need{deleteGroup, readTopic}},
 		protocol.DescribeGroups:  {cold((*Core).describeGroups), alone, []need{describeGroup}},

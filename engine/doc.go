@@ -16,8 +16,8 @@
 // Invariants:
 //
 //	I1  Requests of one connection are dispatched in order and answered in order.
-//	    Only Produce and Fetch overlap; every other request waits until the earlier
-//	    ones are answered and holds up the later ones.
+//	    Only Produce and Fetch overlap, and OffsetCommits with each other; every other request
+//	    waits until the earlier ones are answered and holds up the later ones.
 //	I2  A partition, a connection and a group belong to one core. Other cores reach
 //	    them by messages only. Every core knows where a partition is; that changes only while
 //	    no request on it is under way (move.go).

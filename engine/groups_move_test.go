@@ -85,3 +85,33 @@ func TestMoveOfGroups(t *testing.T) {
 		}
 	}
 }
+
+// Commits of a connection do not wait for each other's flush, yet hold in their order, and what follows sees them.
+func TestCommitsArePipelined(t *testing.T) {
+	const n = 20
+	for core := range 2 {
+		r := newRig(t, 2)
+		r.create("wide", 1)
+		fd := r.connect(core)
+		r.held = true
+		req := commitRequest("g", 1, 0) // the first one makes __consumer_offsets
+		for i := range n {
+			req.Topics[0].Partitions[0].Offset = int64(100 - i)
+			r.write(fd, formatter.AppendRequest(nil, req, 1))
+		}
+		fetch := &kmsg.OffsetFetchRequest{Version: 7, Group: "g"}
+		r.write(fd, formatter.AppendRequest(nil, fetch, 1))
+		if st := &r.cores[core].stats.APIs[protocol.OffsetCommit]; st.Requests != n || st.BytesOut != 0 {
+			t.Fatalf("before any flush %d are begun, and %d bytes answered", st.Requests, st.BytesOut)
+		}
+		r.release()
+		for range n {
+			if code := groupCode(t, r.answer(fd, req)); code != 0 {
+				t.Fatal(code)
+			}
+		}
+		if got := r.answer(fd, fetch).(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset; got != 101-n {
+			t.Fatalf("%d is committed", got)
+		}
+	}
+}

@@ -11,8 +11,8 @@
 // Invariants:
 //
 //	I1  Requests of a connection are served in order and their responses sent in order. Only
-//	    Produce and Fetch overlap; any other request waits until the earlier ones are answered,
-//	    and holds up the later ones.
+//	    Produce and Fetch overlap, and OffsetCommits with each other; any other request waits until
+//	    the earlier ones are answered, and holds up the later ones.
 //	I2  A connection is read only while it has no reason to pause (pause.go).
 //	I3  A request is answered exactly once, or its connection is closed.
 //	I4  Memory that an operation names is held until that has ended.

@@ -12,10 +12,11 @@ const minFrame = 8
 
 // Rule is how requests of an API are admitted.
 type Rule struct {
-	Served   bool
-	Overlaps bool // may be outstanding together with others of its connection (I1)
-	Early    bool // may come before the client has said who it is
-	Copied   bool // its handler has a copy of it on the heap, until it is answered
+	Served    bool
+	Overlaps  bool // may be outstanding together with others of its connection (I1)
+	Pipelined bool // or only with others of its API, whose order the handler keeps
+	Early     bool // may come before the client has said who it is
+	Copied    bool // its handler has a copy of it on the heap, until it is answered
 }
 
 // Frame is one request as it came. It is valid until the next one; its bytes for as long as
@@ -104,7 +105,9 @@ func (s *Set) admit(cn *Conn, frame []byte) *Frame {
 	}
 	f.Body, f.To = body, cn.reserve(f.Key, s.now)
 	s.promised++
-	cn.due.exclusive = !rule.Overlaps
+	if !rule.Overlaps {
+		cn.due.exclusive++
+	}
 	if rule.Copied {
 		cn.due.at(f.To.seq).copied = len(frame)
 		s.copied += int64(len(frame))

@@ -72,16 +72,22 @@ func (s *Set) mustWait(cn *Conn, b []byte) Pause {
 	case cn.due.all() >= maxInFlight:
 		return PauseMany // until the client has taken some
 	case cn.due.count() == 0:
-		if s.copied > 0 && s.copied+size > s.core.Pool.Budget()/copiedPart && s.rule(key).Copied {
+		if !s.mayCopy(key, size) {
 			return PauseMemory
 		}
 		return 0
 	case s.responses+s.promised*arena.MinSize > s.core.Pool.Budget()/responsePart/2:
 		return PauseMany // else there would be no memory for an answer
-	case cn.due.exclusive || !s.rule(key).Overlaps || key == protocol.Fetch && cn.due.fetching:
+	case s.rule(key).Pipelined && cn.due.at(cn.due.tail-1).key == key && s.mayCopy(key, size):
+		return 0
+	case cn.due.exclusive > 0 || !s.rule(key).Overlaps || key == protocol.Fetch && cn.due.fetching:
 		return PauseOrder
 	}
 	return 0
+}
+
+func (s *Set) mayCopy(key protocol.Key, size int64) bool {
+	return s.copied == 0 || s.copied+size <= s.core.Pool.Budget()/copiedPart || !s.rule(key).Copied
 }
 
 // rule is how requests of an API are admitted; the zero rule is that of APIs that are not served.

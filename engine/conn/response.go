@@ -39,7 +39,7 @@ type responses struct {
 	held      uint32     // the first whose memory the kernel may have; up to head
 	head      uint32     // the first that is not out
 	tail      uint32     // next to hand out
-	exclusive bool       // the one that is pending is of a request that does not overlap
+	exclusive int        // so many are pending of requests that do not overlap; then no others are
 	fetching  bool       // one is a Fetch's, whose session takes one at a time
 }
 
@@ -119,7 +119,7 @@ func (s *Set) done(cn *Conn, r *response, state responseState) {
 	r.copied = 0
 	s.core.Stats.APIs[r.key].BytesOut += uint64(r.size)
 	s.answered = append(s.answered, timed{r.key, r.started})
-	cn.due.exclusive = false // if it was, this is the only one pending
+	cn.due.exclusive = max(cn.due.exclusive-1, 0)
 	if r.key == protocol.Fetch {
 		cn.due.fetching = false
 	}

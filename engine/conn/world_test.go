@@ -282,7 +282,7 @@ func (w *world) check() {
 			"rd ≤ wr ≤ size of the buffer":                in.rd > in.wr || in.buf != nil && in.wr > len(in.buf.Mem) || in.buf == nil && in.wr > 0,
 			"a receive has a buffer":                      (in.op == opRecv || in.op == opCancelled) && in.buf == nil,
 			"a large frame that waits is not received":    cn.paused&PauseLarge != 0 && in.op == opRecv,
-			"a request that does not overlap is alone":    due.exclusive && pending != 1,
+			"a request that does not overlap is alone":    due.exclusive > 0 && pending != due.exclusive,
 			"only a large frame waits for its like":       cn.paused&PauseLarge != 0 && !cn.large.listed,
 			"a large frame is known by its size":          cn.large.listed && in.need <= smallFrame,
 			"no more requests than maxInFlight":           due.count() > maxInFlight,
