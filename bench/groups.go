@@ -23,16 +23,13 @@ const (
 	crowdWorkers  = 64
 	crowdInterval = 5 * time.Second // between a member's heartbeats
 	crowdFor      = 20 * time.Second
-	committers    = 100 // groups that commit
-	wideCommit    = 8   // offsets
 )
 
 func (b *brokers) groupLoads() []*record.Load {
 	return []*record.Load{
 		alone(0, "crowd", "10 000 members of one group (KIP-848)", "", both, b.withCrowd((*crowd).heartbeats),
 			most(record.Joining, 10), most(record.Heartbeats, 0.05)),
-		alone(0, "commits", "offsets of 100 groups, committed over 64 connections", "", both,
-			b.withCrowd((*crowd).commits), goal(record.Commits, 5), goal(record.WideCommits, 5)),
+		b.commitLoad("commits", committing{crowdWorkers, 1}), b.commitLoad("commits-async", committing{4, 16}),
 	}
 }
 
@@ -86,34 +83,6 @@ func (c *crowd) heartbeats(ctx context.Context, n *procctl.Node, warm time.Durat
 	return figures{record.Joining: joined.Seconds(), record.Heartbeats: cost.CPUSeconds / cost.Seconds}, nil
 }
 
-// commits counts those of one offset, and of eight, for a second of the broker's processor time.
-func (c *crowd) commits(ctx context.Context, n *procctl.Node, warm time.Duration) (figures, error) {
-	if err := n.CreateTopic(ctx, "crowd-0", wideCommit*crowdWorkers); err != nil {
-		return nil, err
-	}
-	for _, offsets := range []int{wideCommit, 1} {
-		if _, err := c.commitFor(ctx, warm/2, offsets); err != nil {
-			return nil, err
-		}
-	}
-	found := figures{}
-	for _, shape := range []struct {
-		figure  string
-		offsets int
-	}{{record.Commits, 1}, {record.WideCommits, wideCommit}} {
-		var commits int64
-		cost, err := during(ctx, n, func() (err error) {
-			commits, err = c.commitFor(ctx, crowdFor/2, shape.offsets)
-			return err
-		})
-		if err != nil {
-			return nil, err
-		}
-		found[shape.figure] = float64(commits) / cost.CPUSeconds
-	}
-	return found, nil
-}
-
 // beatFor has each member send a heartbeat once in an interval, spread evenly over it.
 func (c *crowd) beatFor(ctx context.Context, length, interval time.Duration) (err error) {
 	for end := time.Now().Add(length - interval/2); err == nil && time.Now().Before(end); {
@@ -126,21 +95,6 @@ func (c *crowd) beatFor(ctx context.Context, length, interval time.Duration) (er
 		})
 	}
 	return err
-}
-
-// commitFor has each connection send one commit of so many offsets after the other, and counts them.
-func (c *crowd) commitFor(ctx context.Context, length time.Duration, offsets int) (int64, error) {
-	var commits atomic.Int64
-	end := time.Now().Add(length)
-	err := c.each(ctx, func(ctx context.Context, i int) error {
-		for ; i < crowdWorkers && time.Now().Before(end); commits.Add(1) {
-			if err := c.commit(ctx, i, offsets, commits.Load()); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	return commits.Load(), err
 }
 
 // during is what the broker used while something was done.
@@ -273,31 +227,6 @@ func (c *crowd) heartbeat(ctx context.Context, i int) error {
 		c.settled.Add(-1)
 	}
 	return nil
-}
-
-// commit is that of a member with so many partitions.
-func (c *crowd) commit(ctx context.Context, i, partitions int, offset int64) error {
-	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Version, req.Group = 9, fmt.Sprintf("commits-%d", int(offset)%committers)
-	t := kmsg.OffsetCommitRequestTopic{Topic: "crowd-0"}
-	for k := range partitions {
-		p := kmsg.NewOffsetCommitRequestTopicPartition()
-		p.Partition, p.Offset = int32(i+k*crowdWorkers), offset
-		t.Partitions = append(t.Partitions, p)
-	}
-	req.Topics = append(req.Topics, t)
-	resp, err := ask[*kmsg.OffsetCommitResponse](ctx, c, i, req)
-	if err != nil {
-		return err
-	}
-	code := resp.Topics[0].Partitions[0].ErrorCode
-	if notLoaded(code) {
-		if err := wait(ctx, 10*time.Millisecond); err != nil {
-			return err
-		}
-		return c.commit(ctx, i, partitions, offset)
-	}
-	return kerr.ErrorForCode(code)
 }
 
 func notLoaded(code int16) bool {
