@@ -1,9 +1,8 @@
 package segment
 
 import (
-	"hash/crc32"
-
 	"millrace/internal/arena"
+	"millrace/internal/bulk"
 	"millrace/internal/mutant"
 	"millrace/protocol/batch"
 	"millrace/segment/checksum"
@@ -106,7 +105,7 @@ func (w *batchScan) crc(pos, size int64) uint32 {
 	for end := pos + size; pos < end; {
 		b := w.upTo(pos, end)
 		pos += int64(len(b))
-		sum = crc32.Update(sum, castagnoli, b)
+		sum = bulk.CRC(sum, b)
 	}
 	return sum
 }

@@ -1,9 +1,5 @@
 package segment
 
-import (
-	"hash/crc32"
-)
-
 // block is the unit of every direct transfer.
 const block = 4096
 
@@ -13,5 +9,3 @@ const batchFirst = 21
 // floor and ceil round to blocks.
 func floor(n int64) int64 { return n &^ (block - 1) }
 func ceil(n int64) int64  { return (n + block - 1) &^ (block - 1) }
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)

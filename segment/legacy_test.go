@@ -155,3 +155,5 @@ func TestOldCompacted(t *testing.T) {
 	}
 	t.Logf("%d swaps", swaps)
 }
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -4,6 +4,7 @@ import (
 	"sort"
 
 	"millrace/internal/arena"
+	"millrace/internal/bulk"
 	"millrace/internal/invariant"
 	"millrace/internal/list"
 	"millrace/protocol/batch"
@@ -102,7 +103,7 @@ func (l *Log) put(base int64, b []byte) {
 	t.end += int64(len(b))
 	l.mem.copied += uint64(len(b))
 	for {
-		k := copy(c.mem[c.n:], b)
+		k := bulk.Copy(c.mem[c.n:], b)
 		c.n += k
 		b = b[k:]
 		if len(b) == 0 {

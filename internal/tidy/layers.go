@@ -24,6 +24,7 @@ type layer struct {
 var base = []string{
 	"internal/arena", "internal/clock", "internal/logbuf", "internal/vfs", "internal/invariant", "internal/mutant",
 	"internal/heap", "internal/list", "internal/queue", "internal/spare", "internal/framed", "internal/parallel",
+	"internal/bulk",
 }
 
 const (
@@ -79,6 +80,7 @@ var layers = []layer{
 	{path: "internal/list"},
 	{path: "internal/queue"},
 	{path: "internal/spare"},
+	{path: "internal/bulk", external: []string{xsys}},
 	{path: "internal/framed"},
 	{path: "internal/parallel"},
 	{path: "internal/deps", external: []string{"*"}},

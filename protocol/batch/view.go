@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 
+	"millrace/internal/bulk"
 	"millrace/internal/invariant"
 )
 
@@ -84,8 +84,6 @@ var (
 	ErrLength = errors.New("batch: impossible batch length")
 	ErrMagic  = errors.New("batch: magic is not 2")
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // View is one whole record batch over somebody's bytes. It is valid as long as they
 // are.
@@ -206,7 +204,7 @@ func (v View) RecordBytes() []byte { return v[HeaderSize:] }
 func (v View) Bytes() []byte { return v }
 
 // CheckCRC hashes the batch and compares.
-func (v View) CheckCRC() bool { return crc32.Checksum(v[posAttributes:], castagnoli) == v.CRC() }
+func (v View) CheckCRC() bool { return bulk.CRC(0, v[posAttributes:]) == v.CRC() }
 
 // Stamp writes base offset and leader epoch, which the CRC does not cover.
 func (v View) Stamp(base int64, epoch int32) {
@@ -245,5 +243,5 @@ func (v View) setMaxTimestamp(millis int64) {
 }
 
 func (v View) rehash() {
-	binary.BigEndian.PutUint32(v[posCRC:], crc32.Checksum(v[posAttributes:], castagnoli))
+	binary.BigEndian.PutUint32(v[posCRC:], bulk.CRC(0, v[posAttributes:]))
 }

@@ -1,0 +1,64 @@
+package bulk
+
+import (
+	"hash/crc32"
+	"unsafe"
+
+	"golang.org/x/sys/cpu"
+)
+
+const (
+	block     = 128 // bytes of a round of either loop
+	line      = 64  // of a cache
+	foldLeast = 2 << 10
+	copyLeast = 12 << 10
+)
+
+// x/sys/cpu tells of VPCLMULQDQ only together with AVX-512, which many processors with it lack.
+var folds = cpu.X86.HasAVX2 && cpu.X86.HasSSE42 && extendedFeatures()&(1<<10) != 0
+
+// factors move the two halves of 16 bytes a block ahead: Gopal et al., Fast CRC Computation for Generic Polynomials
+// Using PCLMULQDQ Instruction, Intel 2009.
+var factors = [2]uint64{power(8*block + 31), power(8*block - 33)}
+
+// power is x^n modulo the polynomial, with its bits reflected.
+func power(n int) uint64 {
+	p := uint64(1) << 31
+	for range n {
+		p = p>>1 ^ crc32.Castagnoli*(p&1)
+	}
+	return p
+}
+
+// crcBlocks sums the first n bytes. It reads in one stream, where hash/crc32 has three that prefetchers lose.
+func crcBlocks(sum uint32, b []byte) (_ uint32, n int) {
+	if !folds || len(b) < foldLeast {
+		return sum, 0
+	}
+	n = len(b) &^ (block - 1)
+	return ^fold(^sum, &b[0], n, &factors), n
+}
+
+// copyBlocks copies the first bytes past the caches, so that what they replace is not read first.
+func copyBlocks(dst, src []byte) int {
+	if !cpu.X86.HasAVX2 || len(dst) < copyLeast {
+		return 0
+	}
+	head := copy(dst[:-uintptr(unsafe.Pointer(&dst[0]))%line], src)
+	n := (len(dst) - head) &^ (block - 1)
+	stream(&dst[head], &src[head], n)
+	return head + n
+}
+
+// extendedFeatures is ECX of CPUID's leaf 7.
+func extendedFeatures() uint32
+
+// fold takes two whole blocks or more.
+//
+//go:noescape
+func fold(state uint32, p *byte, n int, factors *[2]uint64) uint32
+
+// stream takes one whole block or more; dst begins a cache line.
+//
+//go:noescape
+func stream(dst, src *byte, n int)

@@ -1,0 +1,81 @@
+#include "textflag.h"
+
+// func extendedFeatures() uint32
+TEXT ·extendedFeatures(SB), NOSPLIT, $0-4
+	MOVL $7, AX
+	XORL CX, CX
+	CPUID
+	MOVL CX, ret+0(FP)
+	RET
+
+#define FOLD(at, sum) \
+	VPCLMULQDQ $0x00, Y4, sum, Y5;  \
+	VPCLMULQDQ $0x11, Y4, sum, sum; \
+	VPXOR      at(SI), Y5, Y5;      \
+	VPXOR      Y5, sum, sum
+
+// func fold(state uint32, p *byte, n int, factors *[2]uint64) uint32
+TEXT ·fold(SB), NOSPLIT, $128-36
+	MOVL           state+0(FP), AX
+	MOVQ           p+8(FP), SI
+	MOVQ           n+16(FP), CX
+	MOVQ           factors+24(FP), DX
+	VBROADCASTI128 (DX), Y4
+	VMOVD          AX, X0
+	VPXOR          (SI), Y0, Y0
+	VMOVDQU        32(SI), Y1
+	VMOVDQU        64(SI), Y2
+	VMOVDQU        96(SI), Y3
+	SUBQ           $128, CX
+
+next:
+	ADDQ       $128, SI
+	PREFETCHT0 4096(SI)
+	PREFETCHT0 4160(SI)
+	FOLD(0, Y0)
+	FOLD(32, Y1)
+	FOLD(64, Y2)
+	FOLD(96, Y3)
+	SUBQ       $128, CX
+	JNZ        next
+
+	// One block is left, with the same remainder as the whole.
+	VMOVDQU Y0, (SP)
+	VMOVDQU Y1, 32(SP)
+	VMOVDQU Y2, 64(SP)
+	VMOVDQU Y3, 96(SP)
+	VZEROUPPER
+	XORL    AX, AX
+
+last:
+	CRC32Q (SP)(CX*8), AX
+	INCQ   CX
+	CMPQ   CX, $16
+	JB     last
+	MOVL   AX, ret+32(FP)
+	RET
+
+// func stream(dst, src *byte, n int)
+TEXT ·stream(SB), NOSPLIT, $0-24
+	MOVQ dst+0(FP), DI
+	MOVQ src+8(FP), SI
+	MOVQ n+16(FP), CX
+
+next:
+	VMOVDQU  (SI), Y0
+	VMOVDQU  32(SI), Y1
+	VMOVDQU  64(SI), Y2
+	VMOVDQU  96(SI), Y3
+	VMOVNTDQ Y0, (DI)
+	VMOVNTDQ Y1, 32(DI)
+	VMOVNTDQ Y2, 64(DI)
+	VMOVNTDQ Y3, 96(DI)
+	ADDQ     $128, SI
+	ADDQ     $128, DI
+	SUBQ     $128, CX
+	JNZ      next
+
+	// Such stores are in no order with later ones, which tell the kernel of them.
+	SFENCE
+	VZEROUPPER
+	RET

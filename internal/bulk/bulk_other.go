@@ -1,0 +1,7 @@
+//go:build !amd64
+
+package bulk
+
+func crcBlocks(sum uint32, _ []byte) (uint32, int) { return sum, 0 }
+
+func copyBlocks(_, _ []byte) int { return 0 }

@@ -1,0 +1,59 @@
+package bulk
+
+import (
+	"bytes"
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"testing"
+)
+
+func noise(n int) []byte {
+	b := make([]byte, n)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b)
+	return b
+}
+
+func TestAsTheStandardLibrary(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	all := noise(1 << 16)
+	for i := range 6000 {
+		n := i
+		if i > 4000 {
+			n = r.IntN(len(all) - 64)
+		}
+		src, sum := all[r.IntN(64):][:n], r.Uint32()
+		if got, want := CRC(sum, src), crc32.Update(sum, castagnoli, src); got != want {
+			t.Fatalf("CRC of %d bytes: %08x, not %08x", n, got, want)
+		}
+		got, want := make([]byte, n+512), make([]byte, n+512)
+		from := r.IntN(64)
+		to := from + max(n+r.IntN(400)-200, 0)
+		if Copy(got[from:to], src) != copy(want[from:to], src) || !bytes.Equal(got, want) {
+			t.Fatalf("%d bytes copied to [%d, %d) differ", n, from, to)
+		}
+	}
+}
+
+// Benchmark goes round in memory that caches hold, and in more.
+func Benchmark(b *testing.B) {
+	all, src := noise(256<<20), noise(512<<10)
+	for _, way := range []struct {
+		name string
+		do   func(p []byte)
+	}{
+		{"CRC", func(p []byte) { CRC(0, p) }}, {"crc32", func(p []byte) { crc32.Update(0, castagnoli, p) }},
+		{"Copy", func(p []byte) { Copy(p, src) }}, {"copy", func(p []byte) { copy(p, src) }},
+	} {
+		for _, round := range []int{len(src), len(all)} {
+			for _, n := range []int{2100, 7000, 16500, len(src)} {
+				b.Run(fmt.Sprintf("%s/%dB-of-%dKiB", way.name, n, round>>10), func(b *testing.B) {
+					b.SetBytes(int64(n))
+					for i := 0; b.Loop(); i++ {
+						way.do(all[i%(round/n)*n:][:n])
+					}
+				})
+			}
+		}
+	}
+}
