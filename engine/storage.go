@@ -62,6 +62,9 @@ func (c *Core) settle() {
 func (c *Core) storage() {
 	if n := c.pool.Want(); n > 0 {
 		c.work(func() any { return arena.Prepare(n) }, func(c *Core, v any) { c.pool.Supply(v.([][]byte)) })
+		if early := c.pool.Early(); early != nil {
+			c.work(func() any { arena.Collapse(early); return nil }, func(*Core, any) {})
+		}
 	}
 	if c.shard == nil {
 		return

@@ -1,6 +1,8 @@
 package arena
 
 import (
+	"slices"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -17,6 +19,8 @@ const (
 	// quiet broker stays small.
 	aheadFrom = 32 << 20
 	hugePage  = 2 << 20
+	// Pages cannot be collapsed while a transfer has them.
+	collapseTries, collapsePause = 50, 5 * time.Millisecond
 )
 
 // Want is how many slabs should be prepared now. It is 0 while some are on their way.
@@ -29,6 +33,40 @@ func (p *Pool) Want() int {
 	}
 	p.wanting = true
 	return aheadSlabs
+}
+
+// Early is the memory that a pool took while it was small, for Collapse. It is told once, when the pool grows.
+func (p *Pool) Early() (early [][]byte) {
+	if p.grown {
+		return nil
+	}
+	p.grown = true
+	for i := range p.slabs {
+		if mem := p.slabs[i].mem; mem != nil {
+			early = append(early, mem)
+		}
+	}
+	for _, b := range p.large {
+		if len(b.Mem) <= slabSize {
+			early = append(early, b.Mem)
+		}
+	}
+	return early
+}
+
+// Collapse asks for huge pages in place of small ones (Linux 6.1). What a pool took first is what it uses most, and a
+// write from small pages is pinned page by page and reaches the disk in as many pieces. Any thread may call it: no
+// byte changes, so it does no harm either if the memory was given back meanwhile.
+func Collapse(early [][]byte) {
+	for try := 0; try < collapseTries && len(early) > 0; try++ {
+		if try > 0 {
+			time.Sleep(collapsePause)
+		}
+		early = slices.DeleteFunc(early, func(mem []byte) bool {
+			_ = unix.Madvise(mem, unix.MADV_HUGEPAGE)
+			return unix.Madvise(mem, unix.MADV_COLLAPSE) != unix.EAGAIN
+		})
+	}
 }
 
 // Supply takes what Prepare made, nil included.

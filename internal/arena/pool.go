@@ -30,6 +30,7 @@ type Pool struct {
 
 	ready   [][]byte // slabs made ready ahead
 	wanting bool     // more are on their way
+	grown   bool     // Early has told
 	trimAt  int      // slab that Trim looked at last
 }
 
