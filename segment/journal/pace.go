@@ -8,13 +8,15 @@ import (
 
 // A commit costs the processors the same whatever it carries; on a virtual machine the host's, too, who
 // then lets all of it wait. So the disk rests for as long as it has worked, and the next commit grows. But
-// when half of those who append wait already, it begins at once: most of the others wait for its end.
+// when nearly all who append wait already, it begins at once: nothing more would come.
 
 const (
 	// paceMost is how long after the begin of a commit the next one begins at the latest.
-	paceMost   = 600 * time.Microsecond
+	paceMost   = time.Millisecond
 	paceWeight = 8  // a commit moves the mean by 1/8 of the difference
 	paceForget = 32 // and takes 1/32 off the peak
+	// Nobody waits for the last 1/8 of the peak, nor for the last few of a small one, up to half of it.
+	paceRest, paceFew = 8, 4
 )
 
 // pace says when a commit may begin.
@@ -34,7 +36,7 @@ func (p *pace) took(d time.Duration) {
 
 // next is when a commit of so many entries may begin, after one that began at last.
 func (p *pace) next(last clock.Instant, entries int) clock.Instant {
-	if 2*entries >= p.peak {
+	if entries >= p.peak-max(min(p.peak/2, paceFew), p.peak/paceRest) {
 		return last
 	}
 	return last.Add(min(2*p.mean, paceMost))
