@@ -9,6 +9,7 @@ import (
 	"millrace/internal/invariant"
 	"millrace/internal/queue"
 	"millrace/internal/spare"
+	"millrace/segment/journal"
 	"millrace/segment/partdir"
 )
 
@@ -29,10 +30,11 @@ import (
 type flusher struct {
 	queue  queue.Queue[*Log]
 	flying int
-	bytes  int // of those
-	most   int // that may fly now
-	room   int // bytes of them
-	piece  int // bytes of one write
+	bytes  int    // of those
+	most   int    // that may fly now
+	room   int    // bytes of them
+	piece  int    // bytes of one write
+	beside uint64 // the newest commit when the last one was sent
 
 	many    bool // small logs wait: they go in batches
 	running int  // batches
@@ -48,11 +50,12 @@ const (
 	// While little waits, pieces are small and fly alone: a journal write waits behind
 	// what the disk is at. With more to do they are large, and several where half of
 	// the journal waits for them.
-	calmPiece   = 128 << 10
-	busyPiece   = 1 << 20
-	busyDebt    = 32 << 20
-	fewFlushing = 2
-	maxFlushing = 4
+	calmPiece      = 128 << 10
+	busyPiece      = 1 << 20
+	commitsInPiece = 4
+	busyDebt       = 32 << 20
+	fewFlushing    = 2
+	maxFlushing    = 4
 	// manyFlushing is how many may fly when they are small, of many logs: together they are
 	// no more than a few large ones.
 	manyFlushing = 256
@@ -110,7 +113,10 @@ func (s *Shard) flush(out *Effects) {
 	}
 	f := &s.fl
 	total, used := s.j.Size()
-	f.pace(2*used > total)
+	f.pace(total, used, s.draining || s.recovering || s.mem.pressed)
+	if f.most == 1 {
+		f.alternate(s.j.Last())
+	}
 	for f.queue.Len() > 0 {
 		if f.many {
 			s.flushBatches()
@@ -126,8 +132,8 @@ func (s *Shard) flush(out *Effects) {
 	}
 }
 
-// pace says how many pieces of which size may fly.
-func (f *flusher) pace(pressed bool) {
+// pace says how many pieces of which size may fly, when so much of the journal is used.
+func (f *flusher) pace(total, used int64, hurry bool) {
 	f.most, f.piece, f.room = 1, calmPiece, busyPiece
 	f.batches, f.batch = 1, calmBatch
 	logs := f.queue.Len()
@@ -142,10 +148,21 @@ func (f *flusher) pace(pressed bool) {
 		return
 	}
 	f.most, f.piece, f.room = manyFlushing, busyPiece, fewFlushing*busyPiece
-	f.batches, f.batch = fewBatches, batchBytes
-	if pressed {
+	if 2*used > total {
 		f.room = maxFlushing * busyPiece
-		f.batches = maxBatches
+	}
+	// Many batches at a time leave the disk no moment for commits: that is for when these would stop anyway.
+	if hurry || 4*used > 3*total {
+		f.batches, f.batch = maxBatches, batchBytes
+	}
+}
+
+// alternate lets a commit wait behind one piece at most, though many logs fill theirs at the same time. Pieces grow
+// with commits, so that they keep up, and are as few as who waits for such commits hardly notices.
+func (f *flusher) alternate(c journal.Sent) {
+	f.piece = min(max(calmPiece, commitsInPiece*c.Bytes), busyPiece)
+	if c.Flying && c.Sequence == f.beside {
+		f.most = 0
 	}
 }
 
@@ -197,6 +214,7 @@ func (s *Shard) flushChunk(c *chunk, to int, out *Effects) {
 	c.flying = to - c.flushed
 	s.files.pin(g)
 	s.fl.flying++
+	s.fl.beside = s.j.Sequence()
 	s.fl.bytes += c.flying
 	id := s.newOp(op{kind: opFlush, chunk: c})
 	out.IO = append(out.IO, IO{

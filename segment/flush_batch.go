@@ -19,8 +19,7 @@ const (
 	batchLogs  = 64
 	batchBytes = 1 << 20
 	calmBatch  = 256 << 10
-	// fewBatches and maxBatches are how many may run, as with larger pieces.
-	fewBatches = 6
+	// maxBatches is how many may run.
 	maxBatches = 12
 	// checkpointsAhead is for how many checkpoints like the last one a file is extended.
 	checkpointsAhead = 8

@@ -42,6 +42,10 @@ const (
 	minChunk = arena.MinSize
 	maxChunk = arena.MaxSize
 
+	// Whatever the budget is, thousands of logs share tailsUsual, in chunks of usualChunk at least: the rest of a
+	// larger one is memory that was found and cleared for nothing.
+	tailsUsual, usualChunk = 256 << 20, 16 << 10
+
 	// reserveBufs × minChunk are kept back, so that an append that was admitted
 	// finds memory even if others of the core took what Admit saw.
 	reserveBufs = 64
@@ -87,6 +91,7 @@ func (m *memory) addChunk(l *Log, g *seg, pos int64, size int, base int64) *chun
 // count: they are given up when memory is wanted.
 func (m *memory) largestChunk() int {
 	share := m.pool.Budget() / int64(2*(m.exist-m.count+1))
+	share = min(share, max(tailsUsual/int64(m.exist-m.count+1), usualChunk))
 	size := maxChunk
 	for size > minChunk && int64(size) > share {
 		size >>= 1

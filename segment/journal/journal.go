@@ -171,6 +171,16 @@ func (j *Journal) Durable() Seq { return j.durable }
 // Sequence is that of the last commit.
 func (j *Journal) Sequence() uint64 { return j.commits }
 
+// Sent is a commit that was sent off.
+type Sent struct {
+	Sequence uint64
+	Bytes    int // whole blocks
+	Flying   bool
+}
+
+// Last is the newest one.
+func (j *Journal) Last() Sent { return Sent{j.commits, j.padded, j.flying != nil} }
+
 // Quiet says that all entries are durable.
 func (j *Journal) Quiet() bool { return !j.Writing() && j.queue.Len() == 0 }
 
