@@ -99,9 +99,14 @@ type reading struct {
 	buf         *readcache.Buf   // that it waits for; nil: for the segment's index
 	need        int64            // position up to which it waits for bytes
 	pins        []*readcache.Buf // that must stay meanwhile
+	turns       int              // that it has gone on for although it had found something
 	find        *finding
 	next        *reading
 }
+
+// answerTurns more are taken for an answer beside writers. A turn checks so little then that requests for as little
+// would cost more than their bytes.
+const answerTurns = 3
 
 // hint remembers where a cold read ended, so that the next goes on without an index.
 type hint struct {
@@ -302,8 +307,12 @@ func (rd *reader) scan(r *reading) outcome {
 	p := r.pos
 	for p < g.size && (first < 0 || p < w.tail) { // what is in the tail the next fetch finds without a read
 		if budget.Work <= 0 {
-			if first >= 0 {
+			if first >= 0 && (r.turns == answerTurns || budget.Alone()) {
 				break
+			}
+			if first >= 0 {
+				p = first
+				r.turns++
 			}
 			r.pos, r.exact = p, r.exact || p > r.pos
 			return budgetSpent

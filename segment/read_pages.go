@@ -51,10 +51,10 @@ func (c *pageCost) add(t time.Duration, n int64) {
 	}
 }
 
-// pays says whether to fill a window is worth it when its bytes were read so often before. As with skis,
-// which one buys when the rent has come to their price: then the cost is at most twice the least.
-func (c *pageCost) pays(times int) bool {
-	if c.bytes < 8*vfs.PageWindow || c.time <= time.Duration(times+1)*pagesSave*time.Duration(c.bytes>>20) {
+// pays says whether to fill a window is worth it. What is read a second
+// time is read by many, as a rule: to wait for more evidence would add to the price, and not spare it.
+func (c *pageCost) pays(again bool) bool {
+	if again || c.bytes < 8*vfs.PageWindow || c.time <= pagesSave*time.Duration(c.bytes>>20) {
 		return true
 	}
 	c.refused++
@@ -62,14 +62,14 @@ func (c *pageCost) pays(times int) bool {
 }
 
 // usePages decides whether a reader finds what is wanted in a file's pages, and how far they go. If not, it is
-// read by O_DIRECT. So it is beside writers, in small steps; and where pages are dear, until it was read often.
+// read by O_DIRECT. So it is beside writers, in small steps; and where pages are dear, the first time.
 // Of a segment that is still written to they hold whole windows: a write would take one apart that it shares.
 func (rd *reader) usePages(g *seg, x *segReads, w *readcache.Want) bool {
 	limit := g.size
 	if !g.finished() {
 		limit = w.Limit - w.Limit%rd.window
 	}
-	if x.direct || g.preparing || w.Pos >= limit || !rd.budget.Alone() || !rd.paging.pays(x.cold.Times(w.Pos)) {
+	if x.direct || g.preparing || w.Pos >= limit || !rd.budget.Alone() || !rd.paging.pays(x.cold.WasRead(w.Pos)) {
 		return false
 	}
 	w.Limit = limit
@@ -153,6 +153,7 @@ func (rd *reader) looked(f fill, here bool) {
 // first to go: it stays where memory is free, and pushes nothing out that is read more than once.
 func (rd *reader) passed(g *seg, from, to int64) {
 	x := rd.of(g)
+	x.cold.Given(from, to)
 	if x.pages == nil {
 		return
 	}

@@ -39,18 +39,26 @@ type File struct {
 
 // past is what is known of a piece that was read into memory.
 type past struct {
-	times uint8      // that it was
-	gone  reuse.Mark // when it was last given up
+	read    bool       // a reader has come to its end
+	awaited bool       // but none since it was last read into memory
+	early   bool       // and so it was given up
+	gone    reuse.Mark // when it was last given up
 }
 
 const pastPiece = 1 << 20
 
-// Times is how often what lies at pos was read into buffers, as far as is known.
-func (f *File) Times(pos int64) int {
-	if i := int(pos / pastPiece); i < len(f.past) {
-		return int(f.past[i].times)
+// WasRead says whether what lies at pos was read into a buffer before, as far as is known.
+func (f *File) WasRead(pos int64) bool {
+	i := int(pos / pastPiece)
+	return i < len(f.past) && f.past[i].read
+}
+
+// Given notes that a reader has got [from, to).
+func (f *File) Given(from, to int64) {
+	for i := int(from / pastPiece); i < min(int(to/pastPiece), len(f.past)); i++ {
+		p := &f.past[i]
+		p.read, p.awaited, p.early = true, false, false
 	}
-	return 0
 }
 
 // added notes that bytes are read, and what it would have been worth to have them still.
@@ -60,16 +68,20 @@ func (f *File) added(c *Cache, pos, size int64) {
 		f.past = append(f.past, past{})
 	}
 	p := &f.past[i]
-	if pos%pastPiece == 0 && p.times < 255 { // not for each part of a piece
-		p.times++
+	if p.early {
+		c.lacked = min(c.lacked+size, c.pool.Budget()/share)
+	} else {
+		c.lacked = max(c.lacked-size/lackedFades, 0)
 	}
+	p.awaited, p.early = true, false
 	if p.gone > 0 {
 		c.reuse.Read(p.gone, size)
 	}
 }
 
 func (f *File) dropped(c *Cache, b *Buf) {
-	f.past[b.pos/pastPiece].gone = c.reuse.Keep(int64(len(b.mem.Mem)))
+	p := &f.past[b.pos/pastPiece]
+	p.gone, p.early = c.reuse.Keep(int64(len(b.mem.Mem))), p.awaited
 }
 
 // after is the index of the first buffer that begins behind pos.

@@ -14,6 +14,8 @@ const (
 	// and so much of it they take although nobody comes again to what was given up: enough for some
 	// readers that go forward, and little enough to stay in the processor's cache.
 	least = 16 << 20
+	// What more readers than that have lacked is added, and is gone again when lackedFades times as much was read.
+	lackedFades = 256
 	// leastBuf is the largest size of a buffer when memory is small.
 	leastBuf = 64 << 10
 	// block is what O_DIRECT wants positions and lengths to be a multiple of.
@@ -25,12 +27,13 @@ type Cache struct {
 	pool  *arena.Pool
 	evict func() bool // has the core give other memory up; false: there is none
 
-	use   list.List[Buf] // least recently used first
-	bytes int64
-	ahead int64 // of them and of windows: read ahead, and nobody has come yet
-	spare spare.Structs[Buf]
-	reuse reuse.Distances // how much memory readers would have found of use
-	now   clock.Instant   // when the turn began
+	use    list.List[Buf] // least recently used first
+	bytes  int64
+	ahead  int64 // of them and of windows: read ahead, and nobody has come yet
+	lacked int64 // were read twice, of late, since they had to go before their reader came
+	spare  spare.Structs[Buf]
+	reuse  reuse.Distances // how much memory readers would have found of use
+	now    clock.Instant   // when the turn began
 
 	windows windows
 }
@@ -110,7 +113,9 @@ func (c *Cache) memory(n int, begun bool) *arena.Buf {
 }
 
 // most is what the buffers may take now.
-func (c *Cache) most() int64 { return min(max(c.reuse.Worth(c.now), least), c.pool.Budget()/share) }
+func (c *Cache) most() int64 {
+	return min(max(c.reuse.Worth(c.now), least+c.lacked), c.pool.Budget()/share)
+}
 
 // Turn begins a turn of the core.
 func (c *Cache) Turn(now clock.Instant) { c.now = now }

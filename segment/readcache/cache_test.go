@@ -103,3 +103,28 @@ func TestChecked(t *testing.T) {
 		}
 	}
 }
+
+// However many partitions are read side by side, nearly every byte comes from the disk once.
+func TestManyFilesAreReadOnce(t *testing.T) {
+	const size, answer = 128 << 20, 256 << 10
+	for _, n := range []int{2, 20, 100} {
+		pool := arena.New(8 << 30)
+		c := New(pool, func() bool { return false })
+		files, read := make([]File, n), int64(0)
+		for pos := int64(0); pos < size; pos += answer {
+			for i := range files {
+				b := files[i].At(pos)
+				if b == nil {
+					b = c.Add(&files[i], Want{Pos: pos, Need: pos + 1, Wish: size, Limit: size})
+					read += b.Filled(size)
+				}
+				c.Use(b)
+				files[i].Given(pos, pos+answer)
+			}
+		}
+		if times := float64(read) / float64(n*size); times > 1.05 || c.bytes > least+int64(2*n)<<20 {
+			t.Errorf("%d files are read %.2f times, with %d MiB", n, times, c.bytes>>20)
+		}
+		pool.Abandon()
+	}
+}
