@@ -50,12 +50,14 @@ func (b *brokers) lives() []*record.Load {
 // most is what a figure of ours may be.
 func most(figure string, v float64) record.Asked { return record.Asked{Figure: figure, Most: v} }
 
+func least(figure string, v float64) record.Asked { return record.Asked{Figure: figure, Least: v} }
+
 var both = []string{durable, before, kafkaPlain}
 
 func (b *brokers) partitionLoads() []*record.Load {
 	return []*record.Load{
 		alone(0, "many", manyTitle, manyHow, both, b.many, goal(record.Creation), most(record.Resident, 150e6),
-			most(record.Descriptors, 20_000), goal(record.IdleCPU), goal(record.Messages), goal(record.ManyShare),
+			most(record.Descriptors, 20_000), goal(record.IdleCPU), goal(record.Messages), least(record.ManyShare, 0.8),
 			most(record.StartKilled, 1), most(record.Stop, 5), most(record.StartClean, 1)),
 		alone(0, "huge", "100 000 partitions", "", []string{durable, before}, b.huge, goal(record.Creation),
 			goal(record.Resident), most(record.Descriptors, 20_000), goal(record.StartKilled), goal(record.Stop),

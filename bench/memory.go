@@ -20,11 +20,13 @@ func (b *brokers) memoryLoads() []*record.Load {
 	scenario := "bin/loadgen run bench/scenarios/" + shortFile + " --only "
 	return []*record.Load{
 		alone(0, "write", largeTitle+", "+amount+", then again with "+between+" in between", scenario+"memory",
-			contestants, b.writeTwice, goal(record.FreshCost), goal(record.SteadyCost), goal(record.FreshResident),
-			goal(record.SteadyResident), goal(record.FreshMemory), goal(record.SteadyMemory)),
+			contestants, b.writeTwice, goal(record.FreshCost), goal(record.SteadyCost), most(record.FreshShare, 1.2),
+			most(record.FreshResident, 512<<20), goal(record.SteadyResident), goal(record.FreshMemory),
+			goal(record.SteadyMemory)),
 		alone(0, "read", "these "+amount+" from the start, four consumers, three times", scenario+"memory,pass",
-			contestants, b.readThrice, goal(record.Pass1Cost), goal(record.Pass2Cost), goal(record.Pass3Cost),
-			goal(record.Pass1Bytes), goal(record.Pass2Bytes), goal(record.Pass3Bytes)),
+			contestants, b.readThrice, goal(record.Pass1Cost, 1.3), goal(record.Pass2Cost, 1.05),
+			goal(record.Pass3Cost, 1.05), goal(record.Pass1Bytes), goal(record.Pass2Bytes, 1),
+			goal(record.Pass3Bytes, 1)),
 	}
 }
 
@@ -108,6 +110,7 @@ func (b *brokers) writeTwice(ctx context.Context, c *record.Experiment, l *recor
 	}
 	p.figures(again, map[string]string{record.CPUPerGB: record.SteadyCost, record.Resident: record.SteadyResident,
 		record.MemoryPerGB: record.SteadyMemory})
+	p.s.Figures[record.FreshShare] = p.s.Figures[record.FreshCost] / p.s.Figures[record.SteadyCost]
 	p.s.Command = l.Command
 	return p.s, nil
 }

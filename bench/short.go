@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/bench/record"
+	"millrace/bench/workspace"
 	"millrace/loadgen/result"
 
 	"golang.org/x/sys/unix"
@@ -60,9 +61,22 @@ func fetchShort(*brokers) []*record.Load {
 	asked := []record.Asked{goal(record.CPUPerMillion), goal(record.CPUPerGB, 1.05), goal(record.Bytes, 1)}
 	tail := short("tail", "64 MB of the newest again and again, 1 MB per answer", builds, asked...)
 	tail.Before = written("tail", "64MB")
-	behind := short("behind", "once 1 GB of old data, 1 MB per answer", builds, asked...)
-	behind.Before = written("filled", "6GB")
+	behind := short("behind", "once 1 GB of old data, 1 MB per answer", builds, goal(record.CPUPerGB, 1.3),
+		goal(record.Bytes))
+	behind.Before, behind.Measure = written("filled", "5GB"), readBehind
 	return []*record.Load{tail, behind}
+}
+
+// readBehind writes a gigabyte, and reads the one that lies five behind it: another one in each round.
+func readBehind(ctx context.Context, c *record.Experiment, _ *record.Load, v *record.Variant, round int) (
+	*record.Sample, error) {
+	const offsets = 120_000 // of each partition
+	if err := failure(c.Load(ctx, v, shortFile, "fill", "--max-bytes", "1GB")); err != nil {
+		return nil, err
+	}
+	workspace.Rest(ctx, c.Settle, c.Patience)
+	return c.Load(ctx, v, shortFile, "behind", "--from", strconv.Itoa(round*offsets),
+		"--to", strconv.Itoa((round+1)*offsets))
 }
 
 // written makes what is read, once per start, and warms a JVM on the path that is measured.
@@ -83,7 +97,13 @@ func endToEndShort(*brokers) []*record.Load {
 
 // steadyLoads are all of these on brokers that have written more than the machine has memory.
 func steadyLoads(b *brokers) []*record.Load {
-	return slices.Concat(produceShort(b), endToEndShort(b), fetchShort(b))
+	loads := slices.Concat(produceShort(b), endToEndShort(b), fetchShort(b))
+	if b.jars == nil {
+		return loads
+	}
+	tool := b.producerLoad(builds, goal(record.Messages, 1), goal(record.P99, 1))
+	tool.Row, tool.Name = 0, "perf-test"
+	return append(loads, tool)
 }
 
 // age writes so much. Kafka keeps it, for its memory is the page cache, which a deleted topic would leave empty.
@@ -140,7 +160,7 @@ func validationLoads(*brokers) []*record.Load {
 func (b *brokers) coldLoads() []*record.Load {
 	l := short("cold", "100 B × 64 at 2 000 requests/s beside a reader of "+gigabytes(20)+" of old data",
 		[]string{durable, before, kafkaPlain}, record.Asked{Figure: record.Beside, Most: 1.2}, goal(record.P99),
-		goal(record.OldBytes), goal(record.OldCost))
+		least(record.OldBytes, 0.3e9), goal(record.OldCost))
 	l.Command = "bin/loadgen run bench/scenarios/" + shortFile + " --only paced,old"
 	l.Before, l.Measure, l.Length = written("filled", gigabytes(20)), beside, 20*time.Second
 	return []*record.Load{l}

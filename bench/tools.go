@@ -19,10 +19,6 @@ import (
 func (b *brokers) foreign() []*record.Load {
 	asked := []record.Asked{goal(record.CPUPerMillion, 1.0/3), goal(record.Messages), goal(record.P99)}
 	limited := func(l *record.Load) { l.Remark = "the client is the limit" }
-	producer := &record.Load{Row: 1, Name: "1 perf-producer", Title: "100 B, kafka-producer-perf-test",
-		Set: record.Core, Variants: three, Figures: asked, Command: producerTool + " --record-size 100 " +
-			"--throughput -1 --command-property acks=1 linger.ms=5 batch.size=16384",
-		Measure: b.perfProducer}
 	consumer := &record.Load{Row: 9, Name: "9 perf-consumer", Title: "kafka-consumer-perf-test",
 		Set: record.Whole, Variants: two, Figures: []record.Asked{goal(record.CPUPerGB), goal(record.Bytes)},
 		Command: consumerTool, Before: fill, Measure: b.perfConsumer}
@@ -30,9 +26,16 @@ func (b *brokers) foreign() []*record.Load {
 		with(scenario(1, record.Quick, "100 B, 16 KB batches, franz-go as client",
 			"01-small-messages.yaml", "maximum", three, asked, "--client", "franz"),
 			func(l *record.Load) { l.Name = "1 franz"; limited(l) }),
-		with(producer, limited),
+		with(b.producerLoad(three, asked...), limited),
 		with(consumer, limited),
 	}
+}
+
+func (b *brokers) producerLoad(variants []string, asked ...record.Asked) *record.Load {
+	return &record.Load{Row: 1, Name: "1 perf-producer", Title: "100 B, kafka-producer-perf-test",
+		Set: record.Core, Variants: variants, Figures: asked, Command: producerTool + " --record-size 100 " +
+			"--throughput -1 --command-property acks=1 linger.ms=5 batch.size=16384",
+		Measure: b.perfProducer}
 }
 
 const (

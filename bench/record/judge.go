@@ -97,12 +97,12 @@ func (c *Experiment) judge(l *Load, ours *Variant, a Asked) (view.Row, bool) {
 	if l.Remark != "" {
 		remarks = append(remarks, l.Remark)
 	}
+	word := map[bool]string{true: "met", false: "MISSED"}
 	if a.Most > 0 && any {
-		word := "met"
-		if v.Median > a.Most {
-			word = "MISSED"
-		}
-		remarks = append(remarks, fmt.Sprintf("asked ≤ %s: %s", row.Show(a.Most), word))
+		remarks = append(remarks, fmt.Sprintf("asked ≤ %s: %s", row.Show(a.Most), word[v.Median <= a.Most]))
+	}
+	if a.Least > 0 && any {
+		remarks = append(remarks, fmt.Sprintf("asked ≥ %s: %s", row.Show(a.Least), word[v.Median >= a.Least]))
 	}
 	if c.keeps(l) {
 		remarks = append(remarks, "every run was disturbed")

@@ -36,6 +36,7 @@ type Asked struct {
 	Figure string
 	Goals  map[string]float64 // by contestant: ours ÷ theirs
 	Most   float64            // that ours may be; 0: as it comes
+	Least  float64            // that it must be
 }
 
 // Load is one shape of load.

@@ -146,6 +146,7 @@ const (
 	SteadyCost     = "broker's CPU per GB, in steady memory"
 	FreshMemory    = "memory used for the first time per GB, from a fresh start"
 	SteadyMemory   = "memory used for the first time per GB, in steady memory"
+	FreshShare     = "CPU per GB from a fresh start ÷ steady"
 	FreshResident  = "resident after the first data"
 	SteadyResident = "resident in steady memory"
 	Pass1Cost      = "broker's CPU per GB, first pass"
@@ -233,6 +234,7 @@ var Figures = []Figure{
 	{SteadyCost, Cost, "CPU-s", false, false, nil},
 	{FreshMemory, Footprint, "bytes", false, false, nil},
 	{SteadyMemory, Footprint, "bytes", false, false, nil},
+	{FreshShare, Cost, "", false, false, nil},
 	{FreshResident, Footprint, "bytes", false, false, nil},
 	{SteadyResident, Footprint, "bytes", false, false, nil},
 	{Pass1Cost, Cost, "CPU-s", false, false, nil},

@@ -43,7 +43,7 @@ loads:
     consumers: 4
     from: start
     to: 120000
-    warmup: 50ms
+    warmup: 0s
   - name: old
     about: all of it, slowly where others write
     mode: consume
