@@ -6,14 +6,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/protocol"
+	"millrace/segment/producer"
 )
 
 // push sends what is not acknowledged, in order: in requests with a few batches of different partitions,
 // without waiting for the answers.
 func (c *simTxn) push() {
 	var left []*moving
+	behind := map[*ledgerPart]int{} // batches from the oldest one without an answer on
 	for _, m := range c.queue {
-		if !m.acked {
+		if !m.acked || behind[m.part] > 0 {
+			behind[m.part]++
+		}
+		if !m.acked && behind[m.part] <= producer.Window { // no broker knows more of them again
 			left = append(left, m)
 		}
 	}
