@@ -57,11 +57,17 @@ func (c *Core) settle() {
 	}
 }
 
+// hugeFrom so many reads and writes on a core wants all of its memory in huge pages. Idle connections alone touch
+// little of theirs.
+const hugeFrom = 256
+
 // storage ends the turn: one group commit and whatever else the shard wants, and fresh
 // memory.
 func (c *Core) storage() {
 	if n := c.pool.Want(); n > 0 {
 		c.work(func() any { return arena.Prepare(n) }, func(c *Core, v any) { c.pool.Supply(v.([][]byte)) })
+	}
+	if c.stats.FileOps >= hugeFrom {
 		if early := c.pool.Early(); early != nil {
 			c.work(func() any { arena.Collapse(early); return nil }, func(*Core, any) {})
 		}

@@ -35,19 +35,19 @@ func (p *Pool) Want() int {
 	return aheadSlabs
 }
 
-// Early is the memory that a pool took while it was small, for Collapse. It is told once, when the pool grows.
+// Early is the memory that a pool took while it was small, for Collapse. It is told once, when it has grown.
 func (p *Pool) Early() (early [][]byte) {
-	if p.grown {
+	if p.grown || p.mapped < aheadFrom {
 		return nil
 	}
 	p.grown = true
-	for i := range p.slabs {
+	for i := range min(len(p.slabs), aheadFrom/slabSize) {
 		if mem := p.slabs[i].mem; mem != nil {
 			early = append(early, mem)
 		}
 	}
 	for _, b := range p.large {
-		if len(b.Mem) <= slabSize {
+		if len(b.Mem) <= slabSize && len(early) < 2*aheadFrom/slabSize {
 			early = append(early, b.Mem)
 		}
 	}
