@@ -16,6 +16,8 @@ var permitted = []struct{ who, what, why string }{
 	{"internal/arena.mmap", "golang.org/x/sys/unix.MmapPtr", "takes addresses; memory comes at its first touch"},
 	{"(*internal/arena.Pool).Grow", "golang.org/x/sys/unix.MremapPtr", "moves addresses in place of megabytes"},
 
+	{"internal/bulk.", "internal/bulk.", "loops in assembly, which only compute"},
+
 	{"(*segment", "(*sync/atomic.", "what the shards of a directory share: a failed disk, files that may be used " +
 		"again. Whatever value it has at the moment is right, and a simulation runs one core at a time"},
 	{"(*segment.shared).", "(*sync.Mutex).", "for a moment when a topic comes or goes; nobody holds it longer"},
