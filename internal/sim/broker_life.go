@@ -133,7 +133,13 @@ func (b *brokerRun) stop() {
 		}
 		return true
 	}
-	b.check(b.run(500_000, ended), "a stop takes for ever")
+	if !b.run(500_000, ended) && b.w.diskDue > b.w.now.Mono {
+		// One write of a very slow disk may take minutes, in which clients that try to connect use the events up.
+		due := b.w.diskDue
+		b.run(5_000_000, func() bool { return b.w.now.Mono >= due })
+		b.run(500_000, ended)
+	}
+	b.check(ended(), "a stop takes for ever")
 	b.w.Tally[CleanStops]++
 	b.run(2000, never)                 // messages between the cores arrive: a process would just end
 	b.run(5_000_000, b.broker.Settled) // a read of a very slow disk may take minutes

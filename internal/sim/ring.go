@@ -74,7 +74,9 @@ func (r *Ring) start(op netio.Op) {
 		if op.Kind == netio.OpWrite && w.rng.IntN(4) == 0 {
 			f.early()
 		}
-		w.After(w.around(w.Pace.Disk), func() { f.end(r.file(&f.op)) })
+		takes := w.around(w.Pace.Disk)
+		w.diskDue = max(w.diskDue, w.now.Mono.Add(takes))
+		w.After(takes, func() { f.end(r.file(&f.op)) })
 	case netio.OpWake:
 		f.end(0)
 		if int(op.Peer) < len(w.cores) {

@@ -17,13 +17,14 @@ type World struct {
 	Pace  Pace
 	Tally Tally
 
-	rng    *rand.Rand
-	now    clock.Now
-	events heap.Heap[func()]
-	trace  uint64
-	cores  []*Core
-	life   int    // counts crashes: events of an earlier life are gone
-	usual  func() // ends a hiccup of the disk
+	rng     *rand.Rand
+	now     clock.Now
+	events  heap.Heap[func()]
+	trace   uint64
+	cores   []*Core
+	life    int           // counts crashes: events of an earlier life are gone
+	usual   func()        // ends a hiccup of the disk
+	diskDue clock.Instant // when it has done all that it was given
 }
 
 // Pace is how long things take, and how often they go a little wrong.
