@@ -81,8 +81,9 @@ func (s *staged) reset(n int) {
 	s.changes, s.records, s.bytes = slices.Grow(s.changes[:0], n), slices.Grow(s.records[:0], n), s.bytes[:0]
 }
 
-// What a task may hold that is used again.
+// How many tasks are kept to be used again, and what each may hold.
 const (
+	fewTasks   = 512
 	fewOffsets = 64
 	fewBytes   = 16 << 10
 )
@@ -98,7 +99,7 @@ func (t *commitTask) answer() {
 	c := t.g.c
 	t.g.forgetIfBlank()
 	c.reply(t.tok, t.resp)
-	if cap(t.changes) <= fewOffsets && cap(t.bytes) <= fewBytes {
+	if len(c.commits) < fewTasks && cap(t.changes) <= fewOffsets && cap(t.bytes) <= fewBytes {
 		t.g, t.resp = nil, nil
 		clear(t.changes)
 		c.commits.Put(t)

@@ -41,3 +41,12 @@ func (c *Core) decodeCommit(f *conn.Frame) *Request {
 	}
 	return &t.Request
 }
+
+// What is kept is bounded, since each topic's list stays as long as it ever was.
+const spareCommits, spareTopics = 512, 8
+
+func (c *Core) recycle(t *commit) {
+	if len(c.commits) < spareCommits && cap(t.message.Topics) <= spareTopics {
+		c.commits.Put(t)
+	}
+}

@@ -68,7 +68,7 @@ func (rq *Request) Answer(resp kmsg.Response) {
 	rq.tellChanges(resp)
 	rq.core.Net.RespondCopy(rq.to, rq.encode(rq.core.frame[:0], resp))
 	if rq.in != nil {
-		rq.core.commits.Put(rq.in)
+		rq.core.recycle(rq.in)
 	}
 }
 
