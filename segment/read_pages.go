@@ -51,8 +51,8 @@ func (c *pageCost) add(t time.Duration, n int64) {
 	}
 }
 
-// pays says whether to fill a window is worth it. What is read a second
-// time is read by many, as a rule: to wait for more evidence would add to the price, and not spare it.
+// pays says whether to fill a window is worth it. What is read a second time is read by many, as a rule:
+// to wait for more evidence would add to the price, and not spare it.
 func (c *pageCost) pays(again bool) bool {
 	if again || c.bytes < 8*vfs.PageWindow || c.time <= pagesSave*time.Duration(c.bytes>>20) {
 		return true

@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
+	"runtime/debug"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 func noise(n int) []byte {
@@ -33,6 +36,27 @@ func TestAsTheStandardLibrary(t *testing.T) {
 			t.Fatalf("%d bytes copied to [%d, %d) differ", n, from, to)
 		}
 	}
+}
+
+// Readers sum mapped files: nothing behind the end may be touched, and a page that fails must be theirs to recover from.
+func TestFaults(t *testing.T) {
+	const size = 64 << 10
+	mem, err := unix.Mmap(-1, 0, 2*size, unix.PROT_READ, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Munmap(mem)
+	if err := unix.Mprotect(mem[size:], unix.PROT_NONE); err != nil {
+		t.Fatal(err)
+	}
+	CRC(0, mem[:size])
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if _, fault := recover().(interface{ Addr() uintptr }); !fault {
+			t.Error("no fault")
+		}
+	}()
+	CRC(0, mem)
 }
 
 // Benchmark goes round in memory that caches hold, and in more.
