@@ -21,11 +21,17 @@ type Cut struct {
 func (f *Files) Cut(disk vfs.FS, dir string, log Log, to int64, pending []byte, onDisk bool) Cut {
 	f.closed = false
 	c := Cut{files: f, entry: -1}
-	if !onDisk || f.unknown || !f.RestorePending(log, pending) || !c.shorten(disk, f.Reader(dir, log), to) {
-		read := f.Reader(dir, log)
+	if !f.RestorePending(log, pending) || !onDisk || f.unknown || !c.shorten(disk, f.Reader(dir, log), to) {
+		read, recent := f.Reader(dir, log), f.aborts
 		*f, c.entry = New(log.ID), -1
 		if onDisk {
 			f.aborts, _ = read.findAborts(disk) // what cannot be read now the next reader reports
+		}
+		if recent.Entries() > 0 { // their markers may be in no file yet
+			f.aborts.TruncateTo(recent.At(0).Last)
+		}
+		for i := range recent.Entries() {
+			f.aborts.Append(recent.At(i))
 		}
 		f.aborts.TruncateTo(to)
 	}
