@@ -5,7 +5,6 @@ import (
 	"millrace/internal/queue"
 	"millrace/internal/spare"
 	"millrace/protocol"
-	"millrace/raftmeta"
 	"millrace/segment"
 )
 
@@ -74,6 +73,20 @@ func (q *commitQueue) push(w *commitWait) {
 	q.last = w
 }
 
+// take removes some of the waits.
+func (q *commitQueue) take(which func(w *commitWait) bool) (taken commitQueue) {
+	waits := q.first
+	*q = commitQueue{}
+	for w := waits; w != nil; w = waits {
+		if waits = w.next; which(w) {
+			taken.push(w)
+		} else {
+			q.push(w)
+		}
+	}
+	return taken
+}
+
 // settle answers what High has reached, or all with the code why it never will.
 func (q *commitQueue) settle(c *Core, high int64, code protocol.Code) {
 	for w := q.first; w != nil && (w.end <= high || code != protocol.None); w = q.first {
@@ -121,42 +134,42 @@ func (c *Core) expireCommits() {
 		if p == nil {
 			continue
 		}
-		var late commitQueue
-		waits := p.commits.first
-		p.commits = commitQueue{}
-		for w := waits; w != nil; w = waits {
-			if waits = w.next; w.due <= c.now.Mono {
-				late.push(w)
-				continue
+		late := p.commits.take(func(w *commitWait) bool {
+			if w.due > c.now.Mono {
+				next = min(next, w.due)
 			}
-			next = min(next, w.due)
-			p.commits.push(w)
+			return w.due <= c.now.Mono
+		})
+		if p.Leads() {
+			late.settle(c, 0, protocol.RequestTimedOut)
+		} else {
+			late.settle(c, 0, protocol.NotLeaderOrFollower)
 		}
-		late.settle(c, 0, protocol.RequestTimedOut)
 	}
 	c.expireAt(next)
 }
 
-// lead takes over what the image says of a partition that this core leads.
-func (c *Core) lead(p *partition, meta *raftmeta.Partition) {
-	m := p.log.Marks()
-	p.epoch = meta.LeaderEpoch
-	c.publish(p, p.leader.Install(c.cfg.NodeID, p.epoch, meta.ISR, m.High, m.Durable))
-}
-
-// advanced follows a log of which more is durable.
+// advanced follows a log of which more is durable, or that was cut or set aside.
 func (c *Core) advanced(l *segment.Log) {
-	if p := c.topics.partitionOf(l); p != nil {
-		c.publish(p, p.leader.Durable(l.Marks().Durable))
+	switch p := c.topics.partitionOf(l); {
+	case p == nil || l.Frozen():
+	case p.cutting:
+		p.cutting = false
+		c.assign(p)
+	default:
+		c.publish(p, c.replicas.Advanced(&p.Replica))
 	}
 }
 
 // publish tells storage and everybody who waits how much of a partition is committed.
 func (c *Core) publish(p *partition, high int64) {
-	if high == p.log.Marks().High {
+	if high == p.Log.Marks().High {
 		return
 	}
-	c.shard.Publish(p.log, high)
+	c.shard.Publish(p.Log, high)
+	if p.Shared() {
+		c.replicas.Published(&p.Replica)
+	}
 	p.commits.settle(c, high, protocol.None)
 	c.reads.wake(c, p)
 }

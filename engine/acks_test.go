@@ -8,6 +8,7 @@ import (
 	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/raftmeta"
+	"millrace/replication"
 )
 
 // send writes a produce request on a connection of its own.
@@ -31,18 +32,19 @@ func TestAcksAll(t *testing.T) {
 	c := r.cores[0]
 	p := c.topics.find(protocol.TopicPartition{Topic: id})
 	other := protocol.NodeID(9)
-	c.lead(p, &raftmeta.Partition{LeaderEpoch: 1, ISR: []protocol.NodeID{c.cfg.NodeID, other}})
+	both := []protocol.NodeID{c.cfg.NodeID, other}
+	p.Leader.Install(replication.View{Self: c.cfg.NodeID, Replicas: both, ISR: both}, replication.Marks{}, 0)
 	all, one := r.send("t", 0, -1, 30_000), r.send("t", 0, 1, 30_000)
 	if a := one(); a == nil || a.ErrorCode != 0 || a.BaseOffset != 3 {
 		t.Fatalf("acks=1: %+v", a)
 	}
-	if a := all(); a != nil || p.log.Marks().High != 0 {
-		t.Fatalf("acks=all before the follower has it: %+v, %+v", a, p.log.Marks())
+	if a := all(); a != nil || p.Log.Marks().High != 0 {
+		t.Fatalf("acks=all before the follower has it: %+v, %+v", a, p.Log.Marks())
 	}
-	c.publish(p, p.leader.Acked(other, 3))
+	c.publish(p, p.Leader.Acked(other, 3))
 	r.run()
-	if a := all(); a == nil || a.ErrorCode != 0 || a.BaseOffset != 0 || p.log.Marks().High != 3 {
-		t.Fatalf("acks=all: %+v, %+v", a, p.log.Marks())
+	if a := all(); a == nil || a.ErrorCode != 0 || a.BaseOffset != 0 || p.Log.Marks().High != 3 {
+		t.Fatalf("acks=all: %+v, %+v", a, p.Log.Marks())
 	}
 }
 

@@ -71,6 +71,8 @@ func (c *Core) planTopic(t *produceTask, rq *hot.ProduceRequest, refuse protocol
 			p.code = protocol.UnknownTopicOrPartition
 		case top.meta.Internal && !internal:
 			p.code = protocol.InvalidTopicException
+		case top.parts[p.tp.Partition].elsewhere, len(c.firsts) > 0 && c.firsts.overtakes(c.now.Mono, rq, false):
+			p.tp.Topic, p.code = top.meta.ID, protocol.NotLeaderOrFollower
 		default:
 			p.tp.Topic = top.meta.ID
 			pl := &top.parts[p.tp.Partition]
@@ -78,6 +80,9 @@ func (c *Core) planTopic(t *produceTask, rq *hot.ProduceRequest, refuse protocol
 			t.subs[pl.core].used = true
 			t.waits = t.waits || pl.migrating
 			remote = remote || pl.core != c.id
+		}
+		if p.code != protocol.None && c.firsts != nil {
+			c.firsts.overtakes(c.now.Mono, rq, true)
 		}
 		t.parts = append(t.parts, p)
 	}
@@ -150,11 +155,12 @@ func (c *Core) appendSub(s *produceSub) bool {
 func (c *Core) appendPart(s *produceSub, p *producePart) segment.Admission {
 	part := c.topics.look(&p.part, p.tp)
 	if part == nil {
-		p.code = protocol.UnknownTopicOrPartition
+		p.code = c.topics.absent(p.tp)
 		return segment.Admitted
 	}
-	if p.code = part.fault(); p.code != protocol.None {
+	if p.code = c.mayAppend(part, s.task.acks); p.code != protocol.None {
 		c.stats.FailedProduce++
+		c.refused(part, p.records, p.code)
 		return segment.Admitted
 	}
 	code, wait := c.mayStore(len(p.records))
@@ -181,15 +187,19 @@ func (c *Core) appendPart(s *produceSub, p *producePart) segment.Admission {
 	return segment.Admitted
 }
 
-// refused keeps the order of a producer whose first batch storage has no room for at the
+// refused keeps the order of a producer whose first batch cannot be taken at the
 // moment: the client sends it again, behind others that are on their way.
 func (c *Core) refused(part *partition, records []byte, code protocol.Code) {
-	if code != protocol.KafkaStorageError {
+	switch code {
+	case protocol.KafkaStorageError:
+		c.replicas.Full(&part.Replica)
+	case protocol.NotEnoughReplicas, protocol.NotLeaderOrFollower:
+	default:
 		return
 	}
 	v, _, err := batch.Next(records)
 	if err == nil && v.ProducerID() > batch.NoProducer && v.BaseSequence() == 0 {
-		part.log.Producers().Await(v.ProducerID(), v.ProducerEpoch(), c.now.Wall)
+		part.Log.Producers().Await(v.ProducerID(), v.ProducerEpoch(), c.now.Wall)
 	}
 }
 
@@ -233,10 +243,10 @@ func (c *Core) oneBatch(part *partition, records []byte, version int16) (v batch
 // stage gives a valid batch its offset and hands it to storage. The sub-request waits for it. False: it
 // would begin a transaction, for which the guard is missing.
 func (c *Core) stage(part *partition, s *produceSub, p *producePart, v batch.View, g producer.Guard) bool {
-	marks := part.log.Marks()
+	marks := part.Log.Marks()
 	p.logStart = marks.Start
 	if v.ProducerID() >= 0 {
-		d := part.log.Producers().Check(producer.Of(v), g, c.now.Wall)
+		d := part.Log.Producers().Check(producer.Of(v), g, c.now.Wall)
 		switch d.Code {
 		case producer.Accept:
 		case producer.NeedsGuard:
@@ -259,7 +269,10 @@ func (c *Core) stage(part *partition, s *produceSub, p *producePart, v batch.Vie
 		v.StampLogAppendTime(c.now.Wall)
 		p.millis = c.now.Wall
 	}
-	p.base, _ = c.shard.AppendLeader(part.log, v, part.epoch, c.now.Wall)
+	p.base, _ = c.shard.AppendLeader(part.Log, v, part.epoch, c.now.Wall)
+	if part.Shared() {
+		c.replicas.Appended(&part.Replica)
+	}
 	n := uint64(v.Count())
 	part.messagesIn += n
 	part.bytesIn += uint64(len(v))
@@ -271,7 +284,7 @@ func (c *Core) stage(part *partition, s *produceSub, p *producePart, v batch.Vie
 
 // awaitPart has the sub-request wait for what the request's acks ask for, of the log up to end.
 func (c *Core) awaitPart(part *partition, s *produceSub, p *producePart, end int64) {
-	marks := part.log.Marks()
+	marks := part.Log.Marks()
 	switch t := s.task; {
 	case t.acks == acksAll && end > marks.High:
 		s.open++
@@ -331,9 +344,10 @@ func (c *Core) finishProduce(t *produceTask) {
 		return
 	}
 	failed := false
+	c.scratch.hints.reset()
 	for i := range t.parts {
 		if code := t.parts[i].code; code != protocol.None {
-			failed = true
+			failed, t.parts[i].leader = true, c.hint(cn.Session(), t.parts[i].tp, code)
 			c.requests.Count(protocol.Produce, code)
 		}
 	}
@@ -345,7 +359,7 @@ func (c *Core) finishProduce(t *produceTask) {
 		c.net.Silent(cn, t.to)
 		return
 	}
-	if b := c.net.Buffer(cn, t.answerMax()); b != nil {
+	if b := c.net.Buffer(cn, t.answerMax()+c.scratch.hints.bytes); b != nil {
 		c.net.Respond(cn, t.to, b, c.encodeProduce(t, b.Mem[:0]))
 	}
 }
@@ -363,9 +377,9 @@ func (c *Core) encodeProduce(t *produceTask, dst []byte) []byte {
 			w.Partition(&hot.ProduceResult{
 				Index: p.tp.Partition, Code: p.code, BaseOffset: p.base,
 				AppendMillis: p.millis, LogStart: p.logStart,
-				RecordErrors: p.faults, Message: p.message,
+				RecordErrors: p.faults, Message: p.message, Leader: p.leader,
 			})
 		}
 	}
-	return w.End(0, nil)
+	return w.End(0, c.scratch.hints.nodes)
 }

@@ -1,11 +1,14 @@
 package engine
 
 import (
+	"strings"
+
 	"millrace/engine/conn"
 	"millrace/engine/session"
 	"millrace/internal/clock"
 	"millrace/netio"
 	"millrace/protocol"
+	"millrace/protocol/hot"
 )
 
 // fetchTask is one Fetch request on its way.
@@ -28,22 +31,25 @@ type fetchTask struct {
 
 // fetchItem is one partition of the request, at home.
 type fetchItem struct {
-	part *session.Partition
-	core int32
-	read int32 // index in the plan's part for that core; −1: refused at home
-	code protocol.Code
-	keep bool // goes into the answer
-	send bool // with its records
+	part   *session.Partition
+	core   int32
+	read   int32 // index in the plan's part for that core; −1: refused at home
+	code   protocol.Code
+	leader hot.Leader
+	keep   bool // goes into the answer
+	send   bool // with its records
 }
 
 // fetchTable is a core's Fetch requests.
 type fetchTable struct {
 	free     *fetchTask
 	sessions *session.Cache
-	made     int // tasks that exist
+	made     int  // tasks that exist
+	byRack   bool // readers are sent to a replica in their rack
 }
 
 func (b *fetchTable) init(c *Core) {
+	b.byRack = strings.HasSuffix(c.text("replica.selector.class"), ".RackAwareReplicaSelector")
 	b.sessions = session.New(session.Options{
 		Core: c.id, Cores: c.cfg.Cores, Slots: max(1, c.cfg.SessionSlots/c.cfg.Cores),
 		MaxPartitions: session.DefaultMaxPartitions, EvictAfter: session.DefaultEvictAfter,
@@ -100,6 +106,9 @@ func (c *Core) fetch(f *conn.Frame) {
 	c.net.Attach(f.To, t)
 	t.to, t.version, t.correlation = f.To, f.Version, f.Correlation
 	t.committed = rq.ReadCommitted
+	if t.followers = f.Version >= fromFollowers; c.fetches.byRack {
+		t.rack = append(t.rack[:0], rq.RackID...)
+	}
 	t.minBytes = int(max(rq.MinBytes, 0))
 	t.maxBytes, t.watchAll = int(max(min(rq.MaxBytes, c.cfg.FetchMaxBytes), 0)), t.minBytes > 1
 	t.deadline = c.now.Mono + clock.Instant(max(rq.MaxWaitMillis, 0))*1_000_000
@@ -175,8 +184,8 @@ func (t *fetchTask) enough(c *Core) bool {
 			continue
 		}
 		r := &t.subs[it.core].reads[it.read]
-		if r.cold && r.bytes > 0 {
-			return true // there is more, and it would be read again
+		if r.cold && r.bytes > 0 || r.nearest >= 0 {
+			return true // there is more, and it would be read again; or it is to be read elsewhere
 		}
 		waits, failed = true, failed || r.code != protocol.None
 		bytes += r.bytes

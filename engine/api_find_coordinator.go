@@ -8,6 +8,7 @@ import (
 	"millrace/engine/request"
 	"millrace/engine/share/state"
 	"millrace/protocol"
+	"millrace/protocol/hot"
 )
 
 // Kinds of coordinators (FindCoordinator.key_type).
@@ -41,13 +42,7 @@ func (c *Core) findCoordinator(rq *request.Request, req *kmsg.FindCoordinatorReq
 		rq.Answer(c.coordinators(rq, req, protocol.InvalidRequest))
 		return
 	}
-	co.ensureTopic(c, func(c *Core) {
-		code := protocol.None
-		if c.topics.byName[co.topic] == nil {
-			code = protocol.CoordinatorNotAvailable
-		}
-		rq.Answer(c.coordinators(rq, req, code))
-	})
+	co.ensureTopic(c, func(c *Core) { rq.Answer(c.coordinators(rq, req, protocol.None)) })
 }
 
 func (c *Core) coordinators(rq *request.Request, req *kmsg.FindCoordinatorRequest, code protocol.Code) kmsg.Response {
@@ -56,22 +51,25 @@ func (c *Core) coordinators(rq *request.Request, req *kmsg.FindCoordinatorReques
 	if rq.Version < 4 {
 		keys = []string{req.CoordinatorKey}
 	}
-	host, port := c.admin.Advertised(rq.Session)
-	text := ""
-	switch {
-	case code != protocol.None:
-		host, port = "", -1
-		text = code.Message()
-	case rq.Version < 4:
-		text = "NONE" // as Kafka says it; later versions say nothing
-	}
 	for _, key := range keys {
-		co := kmsg.NewFindCoordinatorResponseCoordinator()
-		co.Key, co.NodeID, co.Host, co.Port = key, c.cfg.NodeID, host, port
-		co.ErrorCode, co.ErrorMessage = int16(code), &text
-		if code != protocol.None {
-			co.NodeID = -1
+		co, code, text := kmsg.NewFindCoordinatorResponseCoordinator(), code, ""
+		at := hot.Endpoint{ID: -1, Port: -1}
+		if code == protocol.None {
+			code = protocol.CoordinatorNotAvailable
+			if p := c.topics.image.Partition(c.coordinatorFor(req.CoordinatorType).partitionOf(c, key)); p != nil {
+				if leader, ok := c.admin.Endpoint(rq.Session, p.Leader); ok {
+					at, code = leader, protocol.None
+				}
+			}
 		}
+		switch {
+		case code != protocol.None:
+			text = code.Message()
+		case rq.Version < 4:
+			text = "NONE" // as Kafka says it; later versions say nothing
+		}
+		co.Key, co.NodeID, co.Host, co.Port = key, at.ID, at.Host, at.Port
+		co.ErrorCode, co.ErrorMessage = int16(code), &text
 		resp.Coordinators = append(resp.Coordinators, co)
 	}
 	if rq.Version < 4 {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/engine/coord"
 	"millrace/engine/group"
 	"millrace/engine/group/record"
 	shares "millrace/engine/group/share"
@@ -130,8 +129,7 @@ func (s stateCodes) of(topic protocol.TopicID) (code protocol.Code) {
 
 // eachState does something with the states of some partitions of a group. done gets the codes that are
 // not None.
-func (c *Core) eachState(name string, topics []record.Named,
-	do func(s *state.Coordinator, now clock.Now, tok coord.Token, k state.Key, out *coord.Effects),
+func (c *Core) eachState(name string, topics []record.Named, call func(k state.Key) *stateCall,
 	read func(resp kmsg.Response) protocol.Code, done func(c *Core, codes stateCodes)) {
 	c.shares.ensureTopic(c, func(c *Core) {
 		codes, left := make(stateCodes), 1
@@ -142,9 +140,7 @@ func (c *Core) eachState(name string, topics []record.Named,
 		}
 		var one func(c *Core, k state.Key, tries int)
 		one = func(c *Core, k state.Key, tries int) {
-			c.toState(k, func(s *state.Coordinator, now clock.Now, tok coord.Token, out *coord.Effects) {
-				do(s, now, tok, k, out)
-			}, func(c *Core, resp kmsg.Response) {
+			c.toState(call(k), func(c *Core, resp kmsg.Response) {
 				code := read(resp)
 				if stateCode(code) == protocol.CoordinatorNotAvailable && tries > 1 {
 					c.timers.after(c.now.Mono+statePause, func(c *Core) { one(c, k, tries-1) })
@@ -168,14 +164,11 @@ func (c *Core) eachState(name string, topics []record.Named,
 
 // beginStates has states made, and tells the group.
 func (c *Core) beginStates(name string, b *shares.Begin, then func(c *Core, codes stateCodes)) {
-	c.eachState(name, b.Topics, func(s *state.Coordinator, now clock.Now, tok coord.Token, k state.Key,
-		out *coord.Effects) {
+	c.eachState(name, b.Topics, func(k state.Key) *stateCall {
 		start, chosen := b.Starts[shares.Place{Topic: k.Topic, Partition: k.Partition}]
-		if !chosen {
-			s.Ensure(now, tok, k, b.Epoch, out)
-			return
-		}
-		s.Initialize(now, tok, k, b.Epoch, start, out)
+		s := &stateCall{api: protocol.InitializeShareGroupState, key: k, keep: !chosen}
+		s.state.StateEpoch, s.state.StartOffset = b.Epoch, start
+		return s
 	}, func(resp kmsg.Response) protocol.Code {
 		return protocol.Code(resp.(*kmsg.InitializeShareGroupStateResponse).Topics[0].Partitions[0].ErrorCode)
 	}, func(c *Core, codes stateCodes) {
@@ -189,7 +182,8 @@ func (c *Core) beginStates(name string, b *shares.Begin, then func(c *Core, code
 
 // endStates has states deleted, and tells the group before and after.
 func (c *Core) endStates(name string, topics []record.Named, then func(c *Core, codes stateCodes)) {
-	c.eachState(name, topics, (*state.Coordinator).Delete, func(resp kmsg.Response) protocol.Code {
+	remove := func(k state.Key) *stateCall { return &stateCall{api: protocol.DeleteShareGroupState, key: k} }
+	c.eachState(name, topics, remove, func(resp kmsg.Response) protocol.Code {
 		return protocol.Code(resp.(*kmsg.DeleteShareGroupStateResponse).Topics[0].Partitions[0].ErrorCode)
 	}, func(c *Core, codes stateCodes) {
 		c.forgetShares(name, topics)
@@ -206,11 +200,7 @@ func (c *Core) endStates(name string, topics []record.Named, then func(c *Core, 
 func (c *Core) forgetShares(name string, topics []record.Named) {
 	for _, t := range topics {
 		for _, n := range t.Partitions {
-			c.onOwner(protocol.TopicPartition{Topic: t.Topic, Partition: n}, func(on *Core, p *partition) {
-				if p != nil && p.shares[name] != nil {
-					p.shares[name].end(on)
-				}
-			})
+			c.toShared(state.Key{Group: name, Topic: t.Topic, Partition: n}, true, func(int64) {})
 		}
 	}
 }

@@ -5,13 +5,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/engine/coord"
 	"millrace/engine/group"
 	"millrace/engine/group/record"
 	shares "millrace/engine/group/share"
 	"millrace/engine/request"
 	"millrace/engine/share/state"
-	"millrace/internal/clock"
 	"millrace/protocol"
 )
 
@@ -70,10 +68,7 @@ func (c *Core) summarize(name string, topics []record.Named, to *kmsg.DescribeSh
 }
 
 func (c *Core) summary(k state.Key, p *kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, done func()) {
-	home := c.id
-	c.toState(k, func(s *state.Coordinator, now clock.Now, tok coord.Token, out *coord.Effects) {
-		s.Summary(now, tok, k, out)
-	}, func(c *Core, resp kmsg.Response) {
+	c.toState(&stateCall{api: protocol.ReadShareGroupStateSummary, key: k}, func(c *Core, resp kmsg.Response) {
 		s := &resp.(*kmsg.ReadShareGroupStateSummaryResponse).Topics[0].Partitions[0]
 		if s.ErrorCode != 0 {
 			done()
@@ -84,15 +79,11 @@ func (c *Core) summary(k state.Key, p *kmsg.DescribeShareGroupOffsetsResponseGro
 			done()
 			return
 		}
-		c.onOwner(protocol.TopicPartition{Topic: k.Topic, Partition: k.Partition}, func(on *Core, part *partition) {
-			lag := int64(-1)
-			if part != nil {
-				lag = part.log.Marks().High - s.StartOffset - int64(s.DeliveryCompleteCount)
+		c.toShared(k, false, func(high int64) {
+			if p.Lag = -1; high >= 0 {
+				p.Lag = high - s.StartOffset - int64(s.DeliveryCompleteCount)
 			}
-			on.call(home, func(*Core) {
-				p.Lag = lag
-				done()
-			})
+			done()
 		})
 	})
 }

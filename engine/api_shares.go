@@ -151,7 +151,11 @@ func (c *Core) acknowledgeShare(k share.SessionKey, a *shareAcks, then func(c *C
 	}
 	c.onOwner(a.tp, func(on *Core, p *partition) {
 		back := func(on *Core, code protocol.Code) { on.call(home, func(c *Core) { then(c, code) }) }
-		if p == nil || p.shares[k.Group] == nil {
+		if p == nil || !p.Leads() {
+			back(on, on.topics.absent(a.tp))
+			return
+		}
+		if p.shares[k.Group] == nil {
 			back(on, protocol.UnknownTopicOrPartition)
 			return
 		}
@@ -182,6 +186,17 @@ func (c *Core) shareAcknowledge(rq *request.Request, req *kmsg.ShareAcknowledgeR
 			c.endShareSession(session)
 		}
 		resp.AcquisitionLockTimeoutMillis = int32(c.shareSetOf(k.Group).Lock.Milliseconds())
+		c.scratch.hints.reset()
+		for _, t := range resp.Topics {
+			for i := range t.Partitions {
+				p := &t.Partitions[i]
+				tp := protocol.TopicPartition{Topic: t.TopicID, Partition: p.Partition}
+				c.leaderOfShare(rq, tp, &p.CurrentLeader.LeaderID, &p.CurrentLeader.LeaderEpoch, p.ErrorCode)
+			}
+		}
+		for _, e := range c.scratch.hints.nodes {
+			resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint(shareEndpoint(e)))
+		}
 		rq.Answer(resp)
 	}
 	for i := range req.Topics {
@@ -200,7 +215,6 @@ func (c *Core) shareAcknowledge(rq *request.Request, req *kmsg.ShareAcknowledgeR
 			left++
 			c.acknowledgeShare(k, a, func(c *Core, code protocol.Code) {
 				part.ErrorCode, part.ErrorMessage = int16(code), errorText(code)
-				c.leaderOfShare(a.tp, code, code, &part.CurrentLeader.LeaderID, &part.CurrentLeader.LeaderEpoch)
 				settle(c)
 			})
 		}

@@ -118,6 +118,18 @@ func init() {
 		protocol.StreamsGroupHeartbeat:   {cold((*Core).streamsHeartbeat), alone, []need{readGroup, describeTopic}},
 		protocol.StreamsGroupDescribe:    {cold((*Core).streamsDescribe), alone, []need{describeGroup, describeTopic}},
 	}
+}
+
+// Those that operate a cluster.
+func init() {
+	apis[protocol.ElectLeaders] = api{by((*admin.Cluster).ElectLeaders), alone, []need{alterCluster}}
+	apis[protocol.AlterPartitionReassignments] = api{by((*admin.Cluster).Reassign), alone, []need{alterCluster}}
+	apis[protocol.ListPartitionReassignments] = api{by((*admin.Cluster).Reassignments), alone, []need{describeCluster}}
+	apis[protocol.DescribeQuorum] = api{by((*admin.Cluster).DescribeQuorum), alone, []need{describeCluster}}
+	apis[protocol.UpdateFeatures] = api{by((*admin.Cluster).UpdateFeatures), alone, []need{alterCluster}}
+	apis[protocol.UnregisterBroker] = api{by((*admin.Cluster).UnregisterBroker), alone, []need{alterCluster}}
+	apis[protocol.AddRaftVoter] = api{by((*admin.Cluster).AddRaftVoter), alone, []need{alterCluster}}
+	apis[protocol.RemoveRaftVoter] = api{by((*admin.Cluster).RemoveRaftVoter), alone, []need{alterCluster}}
 	for key := range apis {
 		rules[key] = apis[key].rule
 	}

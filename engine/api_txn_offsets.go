@@ -42,12 +42,12 @@ func (c *Core) guardOffsets(req *kmsg.TxnOffsetCommitRequest, then func(c *Core,
 	t := coord.Txn{Open: true, Producer: req.ProducerID, Epoch: req.ProducerEpoch}
 	where, known := txn.OffsetsPartition(imageTopics{c}, req.Group)
 	part := c.topics.find(protocol.TopicPartition{Topic: where.ID, Partition: where.Index})
-	if !known || part == nil {
+	if !known || part == nil || !part.Leads() {
 		then(c, t, protocol.NotCoordinator)
 		return
 	}
 	b := producer.Batch{PID: req.ProducerID, Epoch: req.ProducerEpoch, Transactional: true, Count: 1}
-	producers := part.log.Producers()
+	producers, epoch := part.Log.Producers(), part.epoch
 	if producers.CheckOwn(b, 0) != producer.NeedsGuard { // what else is wrong is said when it is stored
 		then(c, t, protocol.None)
 		return
@@ -61,6 +61,9 @@ func (c *Core) guardOffsets(req *kmsg.TxnOffsetCommitRequest, then func(c *Core,
 		TransactionalID: req.TransactionalID, Producer: req.ProducerID, Epoch: req.ProducerEpoch,
 		Partitions: []txn.Partition{where}, Verify: verify,
 	}, func(c *Core, codes []protocol.Code) {
+		if part.epoch != epoch {
+			codes[0] = protocol.NotCoordinator
+		}
 		if codes[0] == protocol.None && producers.CheckOwn(b, t.Guard) == producer.NeedsGuard {
 			c.guardOffsets(req, then) // the marker of the transaction before came meanwhile
 			return

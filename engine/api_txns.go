@@ -121,7 +121,7 @@ func (c *Core) writeTxnMarkers(rq *request.Request, req *protocol.TxnMarkersRequ
 					Partition: txn.Partition{Topic: t.Topic, ID: id, Index: index}, Producer: m.ProducerID,
 					Epoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Committed,
 					Version: req.TransactionVersion(i),
-				}, func(_ *Core, code protocol.Code) {
+				}, -1, func(_ *Core, code protocol.Code) {
 					rp.ErrorCode = int16(code)
 					done()
 				})

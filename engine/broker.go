@@ -34,6 +34,12 @@ type Broker struct {
 	shards  []*segment.Shard
 	pools   []*arena.Pool
 	quorum  raftmeta.Quorum
+	others  raftmeta.Peers  // the same, if there are any
+	epoch   int64           // of its registration with them
+	joined  chan struct{}   // closed when they have let it in
+	built   atomic.Bool     // the cores are there
+	opened  *raftmeta.Image // that storage was opened by
+	opening segment.Report
 	bound   []Listener
 	fds     []int32
 	io      string
@@ -44,7 +50,6 @@ type Broker struct {
 	jobs        *jobPool
 	unlock      []func() error
 	directory   [16]byte // directory.id of meta.properties
-	placed      map[protocol.TopicPartition]int
 
 	fatal   chan error
 	once    sync.Once
@@ -52,9 +57,18 @@ type Broker struct {
 	ready   chan struct{}
 }
 
-// OpenQuorum starts the metadata quorum of a data directory. onImage is called in order
-// after every change; onFatal once, when the quorum can no longer write.
-type OpenQuorum func(dir string, onImage func(*raftmeta.Image), onFatal func(error)) (raftmeta.Quorum, error)
+// OpenQuorum starts the metadata quorum of a data directory. That of a broker with peers is a raftmeta.Peers.
+type OpenQuorum func(o QuorumOptions) (raftmeta.Quorum, error)
+
+// QuorumOptions are what the broker has for it.
+type QuorumOptions struct {
+	Dir     string
+	OnImage func(*raftmeta.Image) // is called in order after every change
+	OnFatal func(error)           // once, when the quorum can no longer write
+	// With peers: what meta.properties says, if there is one.
+	Cluster   string
+	Directory [16]byte
+}
 
 // Start opens the data directory, joins the quorum and serves. It returns when clients
 // are served.
@@ -75,6 +89,9 @@ func Start(cfg Config, open OpenQuorum) (*Broker, error) {
 		if err := step(); err != nil {
 			return nil, errors.Join(err, b.release())
 		}
+	}
+	if b.others != nil {
+		b.awaitPeers()
 	}
 	close(b.ready)
 	b.introduce()
@@ -116,16 +133,26 @@ func (b *Broker) fail(err error) {
 func (b *Broker) Err() <-chan error { return b.fatal }
 
 func (b *Broker) openQuorum(open OpenQuorum) error {
-	q, err := open(filepath.Join(b.cfg.DataDir, "raft"), b.publish, b.fail)
+	o := QuorumOptions{Dir: filepath.Join(b.cfg.DataDir, "raft"), OnImage: b.publish, OnFatal: b.fail}
+	if b.cfg.Cluster.Size > 0 { // peers are not to hear of a directory that is another's
+		if err := b.knownAs(&o); err != nil {
+			return err
+		}
+	}
+	q, err := open(o)
 	if err != nil {
 		return fmt.Errorf("engine: metadata quorum: %w", err)
 	}
 	b.quorum = q
+	b.others, _ = q.(raftmeta.Peers)
 	return nil
 }
 
 // publish has every core look at the new image: Gather takes it.
 func (b *Broker) publish(*raftmeta.Image) {
+	if !b.built.Load() {
+		return
+	}
 	for _, c := range b.cores {
 		c.inbox.wake()
 	}
@@ -151,7 +178,7 @@ func (b *Broker) openStorage() error {
 	if err != nil {
 		return err
 	}
-	b.shards, b.directory, b.placed = shards, directory, rep.Moved
+	b.shards, b.directory, b.opening = shards, directory, rep
 	b.mayHaveLost = b.cfg.Durability == segment.Write && !rep.Clean && rep.Logs > 0
 	b.report(rep)
 	known := func(id protocol.TopicID) bool { return b.quorum.Image().TopicByID(id) != nil }
@@ -198,6 +225,7 @@ func (b *Broker) report(rep segment.Report) {
 // known is what the image says should be on disk.
 func (b *Broker) known() segment.Known {
 	img := b.quorum.Image()
+	b.opened = img
 	configs := newResolver(&b.cfg)
 	k := segment.Known{Deleted: deletedTopics(img)}
 	for _, t := range img.Topics() {
@@ -272,7 +300,7 @@ func (b *Broker) buildCores(wake func(core int), addrs func(fd int32) (local, re
 	for i := range b.cfg.Cores {
 		p := parts{
 			id: i, cfg: &b.cfg, pool: b.pools[i], quorum: b.quorum,
-			dir: b.directory, bound: b.bound, addrs: addrs, placed: b.placed,
+			dir: b.directory, bound: b.bound, addrs: addrs, placed: b.opening.Moved, opened: b.opened, epoch: b.epoch,
 		}
 		if i < len(b.shards) {
 			p.shard = b.shards[i]
@@ -285,6 +313,9 @@ func (b *Broker) buildCores(wake func(core int), addrs func(fd int32) (local, re
 	link(b.cores)
 	fds := b.fds
 	b.cores[0].inbox.Post(func(c *Core) { c.net.Listen(fds) })
+	if b.built.Store(true); b.others != nil {
+		b.meetPeers()
+	}
 }
 
 // launch builds the cores and starts their threads.
@@ -322,9 +353,7 @@ func (b *Broker) LimitMemory(bytes int64) {
 // Stop ends the broker cleanly: no new connections, requests in flight finish,
 // everything is flushed.
 func (b *Broker) Stop(ctx context.Context) error {
-	for _, c := range b.cores {
-		c.inbox.Post(func(c *Core) { c.stop() })
-	}
+	b.beginStop()
 	for _, d := range b.drivers {
 		select {
 		case <-d.done:
@@ -333,7 +362,20 @@ func (b *Broker) Stop(ctx context.Context) error {
 		}
 	}
 	b.jobs.quiet.Wait()
+	if b.others != nil {
+		b.signOff()
+	}
 	return b.release()
+}
+
+func (b *Broker) beginStop() {
+	if b.others != nil {
+		b.cores[0].inbox.Post((*Core).leave)
+		return
+	}
+	for _, c := range b.cores {
+		c.inbox.Post((*Core).stop)
+	}
 }
 
 // release closes what is open, in the reverse order of opening. The cores have ended

@@ -34,18 +34,22 @@ func (c *Core) newAdmin(bound []Listener) *admin.Cluster {
 	return admin.New(services{c}, admin.Options{
 		Node: c.cfg.NodeID, Endpoints: endpoints(bound), Rules: &rules, Configs: c.configs, Chance: c.cfg.chance(c.id),
 		Log: c.log, FS: c.cfg.FS, Dirs: c.cfg.dirs(), AutoCreate: c.cfg.AutoCreate, MayDelete: c.cfg.DeleteTopicEnable,
-		Partitions: c.cfg.NumPartitions, Internal: map[string]admin.InternalTopic{
+		Partitions: c.cfg.NumPartitions, Size: c.cfg.Cluster.Size, Internal: map[string]admin.InternalTopic{
 			admin.OffsetsTopic: {
 				Partitions: c.cfg.OffsetsPartitions, SegmentBytes: c.cfg.OffsetsSegmentBytes, Compression: "producer",
+				Replicas: c.setting("offsets.topic.replication.factor"),
 			},
 			admin.TransactionsTopic: {
 				Partitions:   int32(c.setting("transaction.state.log.num.partitions")),
 				SegmentBytes: c.setting("transaction.state.log.segment.bytes"), Compression: "uncompressed",
+				Replicas:  c.setting("transaction.state.log.replication.factor"),
+				MinInSync: c.setting("transaction.state.log.min.isr"),
 			},
 			admin.SharesTopic: {
 				Partitions:   int32(c.setting("share.coordinator.state.topic.num.partitions")),
 				SegmentBytes: c.setting("share.coordinator.state.topic.segment.bytes"), Compression: "producer",
-				Whole: true,
+				Replicas:  c.setting("share.coordinator.state.topic.replication.factor"),
+				MinInSync: c.setting("share.coordinator.state.topic.min.isr"), Whole: true,
 			},
 		},
 	})

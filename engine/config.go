@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"log/slog"
 	"math/rand/v2"
+	"time"
 
 	"millrace/internal/arena"
 	"millrace/internal/clock"
@@ -66,6 +67,7 @@ type Config struct {
 	OffsetsPartitions   int32 // offsets.topic.num.partitions
 	OffsetsSegmentBytes int64 // offsets.topic.segment.bytes
 	Groups              GroupConfig
+	Cluster             ClusterConfig
 
 	Log      *slog.Logger
 	LogLevel *slog.LevelVar // of Log
@@ -96,6 +98,17 @@ func (c *Config) chance(core int) *rand.ChaCha8 {
 
 // dirs are all data directories, the one with journals and metadata first.
 func (c *Config) dirs() []string { return append([]string{c.DataDir}, c.AlsoDirs...) }
+
+// ClusterConfig is for a broker that has peers.
+type ClusterConfig struct {
+	Size      int           // brokers that it is started with, 0: it has no peers
+	Heartbeat time.Duration // broker.heartbeat.interval.ms
+	Session   time.Duration // broker.session.timeout.ms
+	Boot      string        // names this boot of the kernel; "": not known
+}
+
+// usualReplicas is how many a partition has in a cluster where nobody says it.
+const usualReplicas = 3
 
 // GroupConfig is what the group coordinator is started with.
 type GroupConfig struct {
@@ -143,6 +156,7 @@ func Defaults() Config {
 			OffsetsRetentionMinutes: 10_080,
 			OffsetsRetentionCheckMs: 600_000,
 		},
+		Cluster:  ClusterConfig{Heartbeat: 300 * time.Millisecond, Session: 3 * time.Second},
 		Log:      slog.Default(),
 		LogLevel: new(slog.LevelVar),
 		Clock:    clock.System{},
@@ -161,4 +175,6 @@ type parts struct {
 	bound  []Listener // with the ports that were really bound
 	addrs  func(fd int32) (local, remote string)
 	placed map[protocol.TopicPartition]int
+	opened *raftmeta.Image // that storage was opened by
+	epoch  int64           // of the broker in its cluster
 }

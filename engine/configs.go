@@ -34,6 +34,7 @@ func newResolver(cfg *Config) *configdef.Resolver {
 	}
 	r := configdef.NewResolver(cfg.NodeID, static)
 	r.Running, r.Unflushed = runs, cfg.Durability != segment.Fsync
+	r.Clustered = cfg.Cluster.Size > 0
 	return r
 }
 
@@ -85,6 +86,12 @@ func running(cfg *Config) map[string]string {
 	runs["listeners"] = strings.Join(bind, ",")
 	if len(advertised) > 0 {
 		runs["advertised.listeners"] = strings.Join(advertised, ",")
+	}
+	if k := &cfg.Cluster; k.Size > 0 {
+		runs["broker.heartbeat.interval.ms"] = strconv.FormatInt(k.Heartbeat.Milliseconds(), 10)
+		runs["broker.session.timeout.ms"] = strconv.FormatInt(k.Session.Milliseconds(), 10)
+		runs["default.replication.factor"] = strconv.Itoa(min(k.Size, usualReplicas))
+		runs["offsets.topic.replication.factor"] = strconv.Itoa(usualReplicas)
 	}
 	if cfg.Rack != "" {
 		runs["broker.rack"] = cfg.Rack

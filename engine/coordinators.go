@@ -25,7 +25,7 @@ func (c *Core) runtimeOf(topic string, machine coord.Machine) *coord.Runtime {
 	return coord.New(coord.Options{
 		Topic: topic, AppendTimeout: time.Duration(c.cfg.Groups.CommitTimeoutMs) * time.Millisecond,
 		Codec: batch.Codec(c.cfg.Groups.Codec), SnapshotEach: c.cfg.snapshotEach,
-		Ordered: topic == admin.TransactionsTopic, Whole: topic == admin.SharesTopic,
+		Ordered: topic == admin.TransactionsTopic && c.others == nil, Whole: topic == admin.SharesTopic,
 		FS: c.cfg.FS, Dir: c.cfg.DataDir, Directory: c.directory, Log: c.log,
 	}, services{c}, machine)
 }
@@ -51,20 +51,26 @@ func (c *Core) coordinatorWith(topic string) *coordinator {
 	return nil
 }
 
-// install begins to coordinate the partitions that are new on this core.
+// install notes the topic, if it is there.
 func (co *coordinator) install(c *Core) {
-	top := c.topics.byName[co.topic]
-	if top == nil {
-		return
-	}
-	if co.parts == 0 {
+	if top := c.topics.byName[co.topic]; top != nil && co.parts == 0 {
 		co.parts = int32(len(top.parts))
 	}
-	for i := range co.parts {
-		if p := top.parts[i].part; p != nil && !co.Owns(i) {
-			co.Own(top.meta.ID, i, co.parts, local{c, p})
-		}
+}
+
+// own begins to coordinate a partition, if this core has got the lead of it.
+func (co *coordinator) own(c *Core, p *partition) {
+	if co.install(c); p.Leads() && p.tp.Partition < co.parts && !co.Owns(p.tp.Partition) {
+		co.Own(p.tp.Topic, p.tp.Partition, co.parts, local{c, p})
 	}
+}
+
+// partitionOf has the records of a group or a transactional id; it is none while the topic does not exist.
+func (co *coordinator) partitionOf(c *Core, id string) (tp protocol.TopicPartition) {
+	if top := c.topics.byName[co.topic]; top != nil && co.parts > 0 {
+		tp = protocol.TopicPartition{Topic: top.meta.ID, Partition: coord.PartitionOf(id, co.parts)}
+	}
+	return tp
 }
 
 // deleted gives all partitions up: the topic is gone.
@@ -97,8 +103,13 @@ func (co *coordinator) ensureTopic(c *Core, then func(c *Core)) {
 	if co.asked {
 		return
 	}
-	co.asked = true
-	topic, _ := c.admin.FirstUse(co.topic) // if it cannot be, the quorum says so, too
+	topic, it := c.admin.FirstUse(co.topic)
+	if co.asked = it.Code == protocol.None; !co.asked {
+		c.seldom.Say(c.now.Mono, co.topic, c.log.Warn, "no coordinators yet", "topic", co.topic, "why", it.Message)
+		co.askers = nil
+		then(c)
+		return
+	}
 	c.propose(raftmeta.CreateTopics{Topics: []raftmeta.NewTopic{topic}}, func(o raftmeta.Outcome, err error) {
 		if err == nil && o.Items[0].Code == protocol.None {
 			c.log.Info("topic created by its first use", "topic", topic.Name, "partitions", len(topic.Replicas))

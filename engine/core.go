@@ -3,6 +3,8 @@ package engine
 import (
 	"millrace/engine/admin"
 	"millrace/engine/conn"
+	"millrace/engine/peer"
+	"millrace/engine/replica"
 	"millrace/engine/request"
 	"millrace/internal/admin/status"
 	"millrace/internal/arena"
@@ -12,6 +14,7 @@ import (
 	"millrace/protocol"
 	"millrace/protocol/batch"
 	"millrace/protocol/hot"
+	"millrace/raftmeta"
 )
 
 // Core owns some of the connections, partitions and coordinators. Only its own thread touches it.
@@ -31,6 +34,12 @@ type Core struct {
 	groups     groupCoordinator // coordinators
 	txns       txnCoordinator
 	shares     shareTable // share groups
+
+	member   membership
+	peers    *peer.Set // links to other brokers
+	caller   peer.Caller
+	replicas *replica.Set
+	firsts   firsts
 	ending
 
 	stats   status.Core
@@ -50,12 +59,18 @@ type scratch struct {
 	aborted       []hot.Aborted
 	limits        batch.Limits
 	name          []byte
+	hints         hints
 }
 
 // newCore builds a core; link must follow before the first Step.
 func newCore(p parts) *Core {
 	c := &Core{id: p.id, pool: p.pool}
 	c.outer = outer{meta: p.quorum, addrs: p.addrs}
+	c.others, _ = p.quorum.(raftmeta.Peers)
+	c.member.self = raftmeta.Member{ID: p.cfg.NodeID, Epoch: p.epoch}
+	if c.others != nil {
+		c.firsts = firsts{}
+	}
 	c.shard, c.results = p.shard, make(map[uint32]waiter)
 	c.log = new(logbuf.Buffer)
 	if p.shard != nil {
@@ -70,7 +85,8 @@ func newCore(p parts) *Core {
 		Now: func() clock.Instant { return c.now.Mono }, Work: services{c}.Work,
 	}
 	c.admin = c.newAdmin(p.bound)
-	c.topics.init(p.placed)
+	c.topics.init(p.placed, p.opened)
+	c.initReplicas()
 	c.produces.init()
 	c.fetches.init(c)
 	c.groups.init(c)
@@ -84,6 +100,8 @@ func (c *Core) Step(in *Input, out *Output) {
 	c.begin(in, out)
 	c.net.Begin(c.now.Mono)
 	c.net.Handed(in.Handed)
+	c.peers.Begin(c.now.Mono)
+	c.replicas.Begin(c.now)
 	if in.image != c.topics.image {
 		c.install(in.image)
 	}
@@ -98,6 +116,8 @@ func (c *Core) Step(in *Input, out *Output) {
 	c.settle()
 	c.feed()
 	c.storage()
+	c.replicas.Send()
+	c.peers.Flush()
 	c.endFetches()
 	c.reads.unblockPins(c)
 	c.net.Flush()
@@ -113,7 +133,8 @@ func (c *Core) Step(in *Input, out *Output) {
 
 // wakes is when the core has something to do that no completion tells.
 func (c *Core) wakes() clock.Instant {
-	next := min(c.timers.next(), c.net.Wakes(), c.partitions.wakes(c.now.Mono), c.shares.parked.Next())
+	next := min(c.timers.next(), c.net.Wakes(), c.partitions.wakes(c.now.Mono), c.shares.parked.Next(),
+		c.peers.Wakes(), c.replicas.Wakes())
 	if c.groups.Waits() || c.txns.Waits() || c.shares.Waits() {
 		next = min(next, c.now.Mono+starvedPause)
 	}
@@ -141,6 +162,8 @@ func (c *Core) complete(d *netio.Completion) {
 		c.endFetches()
 	case tagShard:
 		c.shard.IODone(d.Tag.Slot(), d.Res)
+	case tagPeer:
+		c.peers.Complete(d)
 	case conn.TagAccept:
 		c.accepted(d)
 	}
@@ -149,6 +172,8 @@ func (c *Core) complete(d *netio.Completion) {
 // feed lets connections go on that were held up: by a barrier that has been answered,
 // by memory, or by storage.
 func (c *Core) feed() {
+	c.peers.Resume() // first: other brokers' producers have waited longest
+	c.replicas.Serve()
 	c.transforms.serve(c)
 	c.groups.Retry()
 	c.shares.Retry()

@@ -27,6 +27,7 @@ type delayedBatch struct {
 	sub   *produceSub
 	part  *producePart
 	done  bool
+	epoch int32          // of the leader, when it came
 	bytes int            // of the batch, as the pool counts it
 	guard producer.Guard // with it it may begin a transaction
 	transformed
@@ -37,7 +38,7 @@ func (c *Core) push(part *partition, s *produceSub, p *producePart, bytes int) (
 	s.open++
 	d := &part.delayed
 	number = d.first + uint32(d.Len())
-	d.Push(delayedBatch{sub: s, part: p, bytes: bytes})
+	d.Push(delayedBatch{sub: s, part: p, bytes: bytes, epoch: part.epoch})
 	c.transforms.bytes += bytes
 	return number
 }
@@ -58,6 +59,11 @@ func (c *Core) storeDelayed(part *partition) {
 	d := &part.delayed
 	for d.Len() > 0 && d.Front().done {
 		b := d.Front()
+		if b.code == protocol.None {
+			if b.code = c.mayAppend(part, b.sub.task.acks); b.epoch != part.epoch {
+				b.code = protocol.NotLeaderOrFollower
+			}
+		}
 		if b.code == protocol.None && !part.gone {
 			code, wait := c.mayStore(len(b.view))
 			if wait {
@@ -65,7 +71,9 @@ func (c *Core) storeDelayed(part *partition) {
 				return
 			}
 			b.code = code
-			c.refused(part, b.view, code)
+		}
+		if !part.gone {
+			c.refused(part, b.view, b.code)
 		}
 		if !c.storeBatch(part, b) {
 			b.done = false
@@ -107,7 +115,7 @@ func (c *Core) askGuard(part *partition, b *delayedBatch, number uint32) {
 	}
 	code := protocol.InvalidTxnState
 	if len(t.txn) > 0 {
-		b.guard = part.log.Producers().Guard(producer.Of(b.view), !txn.ProduceVerifies(t.version), c.now.Wall)
+		b.guard = part.Log.Producers().Guard(producer.Of(b.view), !txn.ProduceVerifies(t.version), c.now.Wall)
 		code = protocol.KafkaStorageError // too many are being asked about
 	}
 	if b.guard == 0 {

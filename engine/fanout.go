@@ -2,7 +2,6 @@ package engine
 
 import (
 	"millrace/engine/admin"
-	"millrace/protocol"
 )
 
 // gather runs fn once on each core named in at, and then done here. fn may answer
@@ -57,7 +56,7 @@ func (s services) OnPartitions(list []admin.PartitionWork, done func()) {
 					return
 				}
 				if w.Code != nil {
-					*w.Code = int16(protocol.UnknownTopicOrPartition)
+					*w.Code = int16(at.topics.absent(w.Of))
 				}
 				ok()
 			})

@@ -33,8 +33,8 @@ func (t *fetchTask) answer(c *Core) {
 		}
 	}
 	cn.Failures = t.failures()
-	records := c.choose(t)
-	b := c.net.Buffer(cn, t.metaMax())
+	records := c.choose(t, cn.Session())
+	b := c.net.Buffer(cn, t.metaMax()+c.scratch.hints.bytes)
 	if b == nil {
 		return
 	}
@@ -49,7 +49,8 @@ func (t *fetchTask) answer(c *Core) {
 
 // choose decides which partitions go into the answer, and which with records: in the
 // session's order until the request's limit; the first one goes whole (KIP-74).
-func (c *Core) choose(t *fetchTask) int {
+func (c *Core) choose(t *fetchTask, client *conn.Session) int {
+	c.scratch.hints.reset()
 	total := 0
 	for i := range t.items {
 		it := &t.items[i]
@@ -58,12 +59,12 @@ func (c *Core) choose(t *fetchTask) int {
 		if it.read >= 0 {
 			r := &t.subs[it.core].reads[it.read]
 			if it.code = r.code; r.code != protocol.None {
-				r.high, r.lso, r.start = -1, -1, -1
+				r.high, r.lso, r.start, it.leader = -1, -1, -1, c.hint(client, r.tp, r.code)
 			}
 			if r.code == protocol.KafkaStorageError && t.version <= 5 {
 				it.code = protocol.NotLeaderOrFollower // older clients do not know the other
 			}
-			res.Code, res.HighWatermark, res.LogStart = it.code, r.high, r.start
+			res.Code, res.HighWatermark, res.LogStart, res.Must = it.code, r.high, r.start, r.nearest >= 0
 			if r.bytes > 0 && (total == 0 || total+r.bytes <= t.maxBytes && r.bytes <= r.max) {
 				it.send = true
 				res.Records = r.bytes
@@ -97,14 +98,14 @@ func (c *Core) encodeFetch(t *fetchTask, dst []byte, sessionID int32) []byte {
 			}
 		}
 	}
-	return w.End(nil)
+	return w.End(c.scratch.hints.nodes)
 }
 
 func (c *Core) encodeFetched(w *hot.FetchWriter, t *fetchTask, i int) {
 	it := &t.items[i]
 	res := &c.scratch.fetchResult
 	*res = hot.FetchResult{
-		Index: it.part.Want.Index, Code: it.code, Preferred: -1,
+		Index: it.part.Want.Index, Code: it.code, Preferred: -1, Leader: it.leader,
 		HighWatermark: -1, LastStable: -1, LogStart: -1,
 	}
 	if t.committed || it.read < 0 { // what cannot be looked at has none, for Kafka
@@ -112,7 +113,7 @@ func (c *Core) encodeFetched(w *hot.FetchWriter, t *fetchTask, i int) {
 	}
 	if it.read >= 0 {
 		r := &t.subs[it.core].reads[it.read]
-		res.HighWatermark, res.LastStable, res.LogStart = r.high, r.lso, r.start
+		res.HighWatermark, res.LastStable, res.LogStart, res.Preferred = r.high, r.lso, r.start, r.nearest
 		if it.send {
 			res.Records = r.bytes
 			if r.aborted[1] > r.aborted[0] {

@@ -1,12 +1,14 @@
 package engine
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -36,6 +38,17 @@ func (b *Broker) identity() (dir [16]byte, err error) {
 	return dir, nil
 }
 
+// knownAs reads who the data directory has been so far.
+func (b *Broker) knownAs(o *QuorumOptions) error {
+	have, err := b.readIdentity(filepath.Join(b.cfg.DataDir, "meta.properties"))
+	if err != nil || have == nil {
+		return err
+	}
+	o.Cluster = have["cluster.id"]
+	o.Directory, err = protocol.ParseTopicID(have["directory.id"])
+	return errors.Join(err, b.mustBeOurs(b.cfg.DataDir, have, o.Cluster))
+}
+
 // alsoIdentity ties a further data directory to the cluster and the node.
 func (b *Broker) alsoIdentity(dir, cluster string) error {
 	name := filepath.Join(dir, "meta.properties")
@@ -49,7 +62,7 @@ func (b *Broker) alsoIdentity(dir, cluster string) error {
 	if entries, err := b.cfg.FS.List(filepath.Join(dir, "log")); err == nil && len(entries) > 0 {
 		return fmt.Errorf("engine: %s has partitions but no meta.properties", dir)
 	}
-	_, err = b.writeIdentity(name, cluster)
+	_, err = b.writeIdentity(name, cluster, [16]byte{})
 	return err
 }
 
@@ -120,20 +133,24 @@ func (b *Broker) found(name, cluster string) (dir [16]byte, err error) {
 	if entries, err := b.cfg.FS.List(filepath.Join(b.cfg.DataDir, "journal")); err == nil && len(entries) > 0 {
 		return dir, fmt.Errorf("engine: %s has journals but no meta.properties", b.cfg.DataDir)
 	}
+	wanted, self := b.cfg.ClusterID, raftmeta.Identity{}
+	if b.others != nil {
+		wanted, self = b.others.Self()
+	}
 	if cluster == "" {
-		if cluster = b.cfg.ClusterID; cluster == "" {
-			cluster = newID()
-		}
+		cluster = cmp.Or(wanted, newID())
 		if err := b.ask(raftmeta.InitCluster{ClusterID: cluster, Features: admin.Features()}); err != nil {
 			return dir, err
 		}
 	}
-	return b.writeIdentity(name, cluster)
+	return b.writeIdentity(name, cluster, self.Directory)
 }
 
-// writeIdentity gives a directory an id of its own.
-func (b *Broker) writeIdentity(name, cluster string) (dir [16]byte, err error) {
-	_, _ = rand.Read(dir[:]) // never fails, says its documentation
+// writeIdentity gives a directory an id of its own, unless it has one.
+func (b *Broker) writeIdentity(name, cluster string, dir [16]byte) ([16]byte, error) {
+	if dir == [16]byte{} {
+		_, _ = rand.Read(dir[:]) // never fails, says its documentation
+	}
 	text := fmt.Sprintf("version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n",
 		cluster, b.cfg.NodeID, protocol.TopicID(dir))
 	return dir, b.cfg.FS.WriteFile(name, []byte(text))
@@ -152,23 +169,39 @@ func newID() string {
 
 // ask proposes a command and waits: for the time before the cores run.
 func (b *Broker) ask(cmd raftmeta.Command) error {
-	done := make(chan error, 1)
-	b.quorum.Propose(cmd, func(o raftmeta.Outcome, err error) {
-		if err == nil && o.Code() != protocol.None {
-			err = o.Code()
+	_, err := b.agree(cmd)
+	return err
+}
+
+// agree tries until the quorum has a leader. What a start proposes may be agreed twice.
+func (b *Broker) agree(cmd raftmeta.Command) (raftmeta.Outcome, error) {
+	type result struct {
+		raftmeta.Outcome
+		err error
+	}
+	for done := make(chan result, 1); ; {
+		b.quorum.Propose(cmd, func(o raftmeta.Outcome, err error) { done <- result{o, err} })
+		select {
+		case r := <-done:
+			if r.err == nil && r.Code() != protocol.None {
+				r.err = fmt.Errorf("%w: %s", r.Code(), r.Items[0].Message)
+			}
+			if !errors.Is(r.err, raftmeta.ErrNoLeader) {
+				return r.Outcome, r.err
+			}
+			b.cfg.Log.Warn("waiting for the quorum: a majority of its voters has to run")
+			time.Sleep(eagerHeartbeat)
+		case <-time.After(30 * time.Second):
+			return raftmeta.Outcome{}, errors.New("engine: the metadata quorum does not answer")
 		}
-		done <- err
-	})
-	select {
-	case err := <-done:
-		return err
-	case <-time.After(30 * time.Second):
-		return errors.New("engine: the metadata quorum does not answer")
 	}
 }
 
 // register tells the cluster that this broker is here, and where.
 func (b *Broker) register() error {
+	if b.others != nil {
+		return b.join()
+	}
 	if err := b.finalize(); err != nil {
 		return err
 	}
@@ -199,8 +232,10 @@ func (b *Broker) finalize() error {
 // opening storage removed it.
 func (b *Broker) purge() error {
 	var ids []protocol.TopicID
-	for _, d := range b.quorum.Image().DeletedTopics() {
-		ids = append(ids, d.ID)
+	for _, d := range b.opened.DeletedTopics() {
+		if slices.Contains(d.Pending, b.cfg.NodeID) {
+			ids = append(ids, d.ID)
+		}
 	}
 	if len(ids) == 0 {
 		return nil

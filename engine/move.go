@@ -7,6 +7,7 @@ import (
 	"millrace/internal/clock"
 	"millrace/internal/invariant"
 	"millrace/protocol"
+	"millrace/replication"
 	"millrace/segment"
 )
 
@@ -57,8 +58,11 @@ type moveOut struct {
 	done   func(c *Core, err error)
 }
 
-// moveCounts are figures that go with a partition.
-type moveCounts struct{ messagesIn, bytesIn, bytesOut uint64 }
+// moveCounts are figures that go with a partition, and what its leader knows of the other replicas.
+type moveCounts struct {
+	messagesIn, bytesIn, bytesOut uint64
+	leader                        replication.Leader
+}
 
 // requestMove begins a move; on core 0. done runs there when it is over.
 func (c *Core) requestMove(topic string, index int32, to int, done func(err error)) {
@@ -98,7 +102,7 @@ func (c *Core) moveAway(number uint64, tp protocol.TopicPartition, to int, done 
 	case part == nil:
 		done(c, ErrNoPartition)
 		return
-	case c.stopping || !c.shard.BeginMove(part.log, to):
+	case c.stopping || !c.shard.BeginMove(part.Log, to):
 		done(c, ErrMoveFailed)
 		return
 	}
@@ -135,6 +139,7 @@ func (c *Core) moveStep() {
 			c.closeEverywhere(out)
 		case out.closed == c.cores() && !out.frozen:
 			out.frozen, out.part.frozen = true, true
+			c.replicas.Pause(&out.part.Replica, false)
 			c.shard.FreezeMove()
 		}
 	case segment.MoveDone:
@@ -184,7 +189,9 @@ func (c *Core) callOff() bool {
 	if out.closed >= 0 {
 		c.openEverywhere(out.part.tp, c.id)
 	}
-	c.reads.wake(c, out.part)
+	if !out.part.gone {
+		c.assign(out.part)
+	}
 	err := ErrMoveFailed
 	if out.part.gone {
 		err = ErrNoPartition
@@ -205,9 +212,9 @@ func (c *Core) handOver(out *moveOut) {
 	c.endShares(part)
 	part.topic.parts[part.tp.Partition].part = nil
 	t := &c.topics
-	t.parts[part.log.User] = nil
-	t.free = append(t.free, part.log.User)
-	counts := moveCounts{part.messagesIn, part.bytesIn, part.bytesOut}
+	t.parts[part.Log.User] = nil
+	t.free = append(t.free, part.Log.User)
+	counts := moveCounts{part.messagesIn, part.bytesIn, part.bytesOut, part.Leader}
 	c.call(out.to, func(on *Core) {
 		on.acceptPartition(handoff, counts, func(on *Core) { on.call(from, func(c *Core) { done(c, nil) }) })
 	})
@@ -229,12 +236,11 @@ func (c *Core) acceptPartition(handoff *segment.Handoff, counts moveCounts, done
 	} else {
 		c.shard.Import(handoff, logConfig(top.cfg))
 		p := c.newPartition(top, handoff.TP, logConfig(top.cfg))
-		c.lead(p, &top.meta.Partitions[handoff.TP.Partition])
+		p.Leader = counts.leader
 		p.messagesIn, p.bytesIn, p.bytesOut = counts.messagesIn, counts.bytesIn, counts.bytesOut
-		top.parts[handoff.TP.Partition] = owner{core: c.id, part: p, migrating: true}
-		if co := c.coordinatorOf(p); co != nil {
-			co.install(c)
-		}
+		own := &top.parts[handoff.TP.Partition]
+		own.core, own.part, own.migrating = c.id, p, true
+		c.assign(p)
 		c.log.Debug("a partition came from another core", slog.String("topic", top.meta.Name),
 			slog.Int("partition", int(handoff.TP.Partition)), slog.Int("core", c.id))
 	}

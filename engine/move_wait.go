@@ -35,6 +35,7 @@ func (c *Core) closePartition(tp protocol.TopicPartition, then func(c *Core)) {
 func (c *Core) openPartition(tp protocol.TopicPartition, core int) {
 	m := &c.moves
 	c.mark(tp, false, core)
+	c.replicas.Moved()
 	c.produces.fence = nil
 	if !m.closes(tp) {
 		return
@@ -116,7 +117,7 @@ func (c *Core) onOwner(tp protocol.TopicPartition, fn func(on *Core, p *partitio
 	switch {
 	case c.moves.closes(tp):
 		c.moves.waiting = append(c.moves.waiting, func(c *Core) { c.onOwner(tp, fn) })
-	case top == nil || int(tp.Partition) >= len(top.parts):
+	case !top.has(tp.Partition):
 		fn(c, nil)
 	case top.parts[tp.Partition].core != c.id:
 		c.call(top.parts[tp.Partition].core, func(on *Core) { on.onOwner(tp, fn) })
@@ -126,7 +127,7 @@ func (c *Core) onOwner(tp protocol.TopicPartition, fn func(on *Core, p *partitio
 }
 
 // hasMoved says of a partition that is not here that it is on another core, or on its way.
-func (t *topicTable) hasMoved(tp protocol.TopicPartition) bool {
-	top := t.byID[tp.Topic]
-	return top != nil && tp.Partition >= 0 && int(tp.Partition) < len(top.parts)
+func (c *Core) hasMoved(tp protocol.TopicPartition) bool {
+	top := c.topics.byID[tp.Topic]
+	return top.has(tp.Partition) && (top.parts[tp.Partition].core != c.id || top.parts[tp.Partition].migrating)
 }

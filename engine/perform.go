@@ -14,19 +14,24 @@ type outer struct {
 	inbox   inbox
 	shared  *shared
 	meta    raftmeta.Quorum
+	others  raftmeta.Peers                        // the same, if there are any
 	addrs   func(fd int32) (local, remote string) // of a socket
 	onFatal func(error)
 }
 
 // shared is what the cores of one broker count together. A turn sees what Gather read, and Perform adds
 // what the turn has changed.
-type shared struct{ conns, moving, short atomic.Int64 }
+type shared struct {
+	conns, moving, short atomic.Int64
+	throttled            [2]atomic.Int64
+}
 
 // counts are the figures of shared, or changes of them.
 type counts struct {
-	conns  int64 // open connections, and those on their way to a core
-	moving int64 // partitions on their way from one core to another
-	short  int64 // cores whose memory is short
+	conns     int64    // open connections, and those on their way to a core
+	moving    int64    // partitions on their way from one core to another
+	short     int64    // cores whose memory is short
+	throttled [2]int64 // streams of replicas, by replica.Side
 }
 
 // Gather fills what came by memory: first how far the peers' messages go, then the events, so that no
@@ -45,7 +50,8 @@ func (c *Core) Gather(in *Input) {
 	clear(c.next)
 	c.next = c.next[:0]
 	in.Events = c.inbox.drain(in.Events)
-	in.counts = counts{c.shared.conns.Load(), c.shared.moving.Load(), c.shared.short.Load()}
+	in.counts = counts{c.shared.conns.Load(), c.shared.moving.Load(), c.shared.short.Load(),
+		[2]int64{c.shared.throttled[0].Load(), c.shared.throttled[1].Load()}}
 	in.level = c.cfg.LogLevel.Level()
 	in.image = c.meta.Image()
 }
@@ -56,6 +62,8 @@ func (c *Core) Perform(out *Output) {
 		c.shared.conns.Add(ch.conns)
 		c.shared.moving.Add(ch.moving)
 		c.shared.short.Add(ch.short)
+		c.shared.throttled[0].Add(ch.throttled[0])
+		c.shared.throttled[1].Add(ch.throttled[1])
 	}
 	c.pool.GiveBack()
 	c.log.Flush(c.cfg.Log)

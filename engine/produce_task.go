@@ -47,6 +47,7 @@ type producePart struct {
 	logStart int64
 	faults   []hot.RecordError // because of which the batch is refused (KIP-467)
 	message  string
+	leader   hot.Leader
 	commit   commitWait // acks=all
 }
 
@@ -54,7 +55,7 @@ type producePart struct {
 func (p *producePart) refuse(part *partition, code protocol.Code) {
 	p.code = code
 	if code == protocol.InvalidRecord || code == protocol.InvalidTimestamp {
-		p.logStart = part.log.Marks().Start
+		p.logStart = part.Log.Marks().Start
 	}
 }
 

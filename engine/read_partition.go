@@ -57,23 +57,13 @@ func (b *readTable) serve(c *Core, s *readSub) {
 // readOne reads one partition, from memory at once or from the disk later.
 func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 	r := &s.reads[i]
-	r.code, r.bytes, r.high, r.lso, r.start = protocol.None, 0, -1, -1, -1
+	r.code, r.bytes, r.high, r.lso, r.start, r.nearest = protocol.None, 0, -1, -1, -1, -1
 	r.from, r.to, r.cold, r.aborted = len(s.extents), len(s.extents), false, [2]int{}
-	part := c.topics.look(&r.part, r.tp)
+	part := c.toRead(s, r)
 	if part == nil {
-		r.code = protocol.UnknownTopicOrPartition
-		s.moved = s.moved || c.topics.hasMoved(r.tp)
 		return
 	}
-	if r.code = replication.Fence(r.epoch, part.epoch); r.code != protocol.None {
-		return
-	}
-	if r.code = part.fault(); r.code != protocol.None {
-		c.stats.FailedFetch++
-		return
-	}
-	m := part.log.Marks()
-	r.high, r.lso, r.start = m.High, m.LastStable, m.Start
+	m := part.Log.Marks()
 	limit := m.High
 	if r.stable {
 		limit = m.LastStable
@@ -90,13 +80,13 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 		return
 	}
 	var where segment.Where
-	s.extents, where = part.log.Locate(r.offset, limit, most, first, s.extents)
+	s.extents, where = part.Log.Locate(r.offset, limit, most, first, s.extents)
 	switch where {
 	case segment.InMemory:
 		r.to = len(s.extents)
 		r.bytes = b.pin(s.extents[r.from:])
 		if r.stable && r.bytes > 0 {
-			s.leaveOut(r, part.log.Aborted(r.offset, r.bytes, s.aborted))
+			s.leaveOut(r, part.Log.Aborted(r.offset, r.bytes, s.aborted))
 		}
 		part.bytesOut += uint64(r.bytes)
 		switch {
@@ -108,17 +98,44 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 		}
 		c.stats.BytesOut += uint64(r.bytes)
 	case segment.Cold:
-		id := c.shard.Read(part.log, r.offset, limit, max(most, 1), r.stable)
+		id := c.shard.Read(part.Log, r.offset, limit, max(most, 1), r.stable)
 		c.results[id] = waiter{sub: s, read: i}
 		r.cold = true
 		s.cold++
 		c.stats.ColdReads++
 	case segment.Below, segment.Above:
-		r.code = protocol.OffsetOutOfRange
+		if r.code = protocol.OffsetOutOfRange; !c.sure(part) { // the client would give its position up for that
+			r.code = protocol.NotLeaderOrFollower
+		}
 		c.stats.FailedFetch++
 	case segment.AtEnd:
 		b.watch(s, i, part)
 	}
+}
+
+// toRead is the partition of a read, whose marks it notes; or nil, and it notes why.
+func (c *Core) toRead(s *readSub, r *partitionRead) *partition {
+	part := c.topics.look(&r.part, r.tp)
+	if part == nil {
+		r.code = c.topics.absent(r.tp)
+		s.moved = s.moved || c.hasMoved(r.tp)
+		return nil
+	}
+	if r.code = replication.Fence(r.epoch, part.epoch); r.code != protocol.None {
+		return nil
+	}
+	if r.code = c.mayRead(part, s.plan.followers); r.code != protocol.None {
+		c.stats.FailedFetch++
+		return nil
+	}
+	m := part.Log.Marks()
+	r.high, r.lso, r.start = m.High, m.LastStable, m.Start
+	if len(s.plan.rack) > 0 {
+		if r.nearest = c.nearest(part, s.plan.rack, r.offset); r.nearest >= 0 {
+			return nil
+		}
+	}
+	return part
 }
 
 // leaveOut notes the aborted transactions in what was read of a partition: those that all has more.
@@ -153,6 +170,9 @@ func (b *readTable) readCold(c *Core, s *readSub, i int, r segment.Result) {
 	part := c.topics.look(&rd.part, rd.tp)
 	switch {
 	case part == nil:
+	case rd.code == protocol.CorruptMessage && c.replicas.Damaged(&part.Replica),
+		rd.code == protocol.OffsetOutOfRange && !c.sure(part):
+		rd.code = protocol.NotLeaderOrFollower
 	case rd.bytes == 0 && rd.code == protocol.None:
 		b.watch(s, i, part) // nothing whole below the limit
 	default:

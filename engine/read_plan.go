@@ -12,18 +12,20 @@ import (
 // connection's core. Which partitions they are, when there is enough and how that is answered is its
 // reader's.
 type readPlan struct {
-	reader   reader
-	subs     []*readSub // by core; made when first needed
-	state    planState
-	maxBytes int
-	watchAll bool          // partitions with too little are waited for, too
-	deadline clock.Instant // then the answer is what there is
-	timer    heap.Slot     // of the deadline
-	pending  int           // parts being read
-	out      int           // remote parts that must come back before the plan is free
-	late     bool          // the deadline passed while reading
-	again    bool          // a partition moved on while reading
-	recalled bool          // the parts must come back, to be sent elsewhere
+	reader    reader
+	subs      []*readSub // by core; made when first needed
+	state     planState
+	maxBytes  int
+	watchAll  bool          // partitions with too little are waited for, too
+	followers bool          // may be read
+	rack      []byte        // of the client, if that matters
+	deadline  clock.Instant // then the answer is what there is
+	timer     heap.Slot     // of the deadline
+	pending   int           // parts being read
+	out       int           // remote parts that must come back before the plan is free
+	late      bool          // the deadline passed while reading
+	again     bool          // a partition moved on while reading
+	recalled  bool          // the parts must come back, to be sent elsewhere
 }
 
 // reader is a request that reads by a plan.
@@ -73,6 +75,7 @@ type partitionRead struct {
 	max      int
 	stable   bool
 	code     protocol.Code
+	nearest  protocol.NodeID // is to be read instead, −1: none
 	high     int64
 	lso      int64
 	start    int64

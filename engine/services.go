@@ -57,7 +57,7 @@ type local struct {
 }
 
 // Log is part of admin.Partition.
-func (l local) Log() *segment.Log { return l.p.log }
+func (l local) Log() *segment.Log { return l.p.Log }
 
 // Epoch is part of admin.Partition.
 func (l local) Epoch() int32 { return l.p.epoch }
@@ -65,13 +65,36 @@ func (l local) Epoch() int32 { return l.p.epoch }
 // Fault is part of admin.Partition.
 func (l local) Fault() protocol.Code { return l.p.fault() }
 
+// Latest is part of admin.Partition.
+func (l local) Latest() protocol.Code {
+	switch {
+	case !l.c.sure(l.p):
+		return protocol.NotLeaderOrFollower
+	case l.p.Log.Marks().High < l.p.Leader.EpochStart():
+		return protocol.OffsetNotAvailable
+	}
+	return protocol.None
+}
+
+// EndOf is part of admin.Partition. Of the present epoch nobody has seen more than what is committed; older ones end
+// where they do, or each new leader would seem to have cut its log.
+func (l local) EndOf(epoch int32) (int32, int64) {
+	switch {
+	case epoch == l.p.epoch:
+		return epoch, max(l.p.Log.Marks().High, l.p.Leader.EpochStart())
+	case epoch < 0 || epoch > l.p.epoch:
+		return -1, -1
+	}
+	return l.p.Rules().EndOf(epoch)
+}
+
 // Find is part of admin.Partition.
 func (l local) Find(time int64, then func(r segment.Result)) {
 	id := uint32(0)
 	if time == admin.MaxTime {
-		id = l.c.shard.FindMaxTime(l.p.log)
+		id = l.c.shard.FindMaxTime(l.p.Log)
 	} else {
-		id = l.c.shard.FindTime(l.p.log, time)
+		id = l.c.shard.FindTime(l.p.Log, time)
 	}
 	l.c.results[id] = waiter{fn: func(_ *Core, r segment.Result) { then(r) }}
 }
@@ -79,38 +102,57 @@ func (l local) Find(time int64, then func(r segment.Result)) {
 // DeleteBefore is part of admin.Partition.
 func (l local) DeleteBefore(offset int64, then func(code protocol.Code)) {
 	c := l.c
-	if c.draining {
+	if c.draining || !l.p.Leads() {
 		then(protocol.NotLeaderOrFollower)
 		return
 	}
 	last := c.shard.Staged() // what moved the start before may be on its way
-	if offset > l.p.log.Marks().Start {
-		last = c.shard.SetStart(l.p.log, offset)
+	if offset > l.p.Log.Marks().Start {
+		last = c.shard.SetStart(l.p.Log, offset)
+	}
+	until := c.now.Mono.Add(c.cfg.Cluster.Session * stallSessions)
+	var everywhere func(c *Core)
+	everywhere = func(c *Core) {
+		switch {
+		case !l.p.Shared() || l.p.Leads() && l.p.LowWatermark() >= offset:
+			then(protocol.None)
+		case l.p.gone || !l.p.Leads():
+			then(protocol.NotLeaderOrFollower)
+		case c.now.Mono >= until:
+			then(protocol.RequestTimedOut)
+		default:
+			c.replicas.Appended(&l.p.Replica)
+			c.timers.after(c.now.Mono+starvedPause, everywhere)
+		}
 	}
 	if last <= c.shard.Durable() {
-		then(protocol.None)
+		everywhere(c)
 		return
 	}
-	c.await(last, func(*Core) { then(protocol.None) })
+	c.await(last, everywhere)
 }
 
 // Marks is part of coord.Log.
 func (l local) Marks() coord.Marks {
-	m := l.p.log.Marks()
-	return coord.Marks{Start: m.Start, Cleaned: l.p.log.Cleaned(), LastStable: m.LastStable, High: m.High}
+	m := l.p.Log.Marks()
+	marks := coord.Marks{Start: m.Start, Cleaned: l.p.Log.Cleaned(), LastStable: m.LastStable, High: m.High, End: m.End}
+	if l.p.Shared() || l.p.Meta().Unclean > 0 { // a snapshot may be from before another leader compacted, or cut
+		marks.Cleaned = max(marks.Cleaned, l.p.Leader.EpochStart())
+	}
+	return marks
 }
 
 // Append is part of coord.Log.
 func (l local) Append(v batch.View, g producer.Guard, committed func(protocol.Code)) (code protocol.Code,
 	wait bool) {
-	if code := l.p.fault(); code != protocol.None {
+	if code := l.c.mayAppend(l.p, acksAll); code != protocol.None {
 		return code, false
 	}
 	if len(v) > l.c.batchMax(l.p.topic) {
 		return protocol.MessageTooLarge, false
 	}
 	if v.IsTransactional() {
-		if verdict := l.p.log.Producers().CheckOwn(producer.Of(v), g); verdict != producer.Accept {
+		if verdict := l.p.Log.Producers().CheckOwn(producer.Of(v), g); verdict != producer.Accept {
 			return verdictCode(verdict), false
 		}
 	}
@@ -128,7 +170,10 @@ func (l local) Append(v batch.View, g producer.Guard, committed func(protocol.Co
 // appendOwn appends a batch that the broker itself made and storage has admitted, and calls
 // committed when readers may see it.
 func (c *Core) appendOwn(p *partition, v batch.View, committed func(protocol.Code)) {
-	c.shard.AppendLeader(p.log, v, p.epoch, c.now.Wall)
+	c.shard.AppendLeader(p.Log, v, p.epoch, c.now.Wall)
+	if p.Shared() {
+		c.replicas.Appended(&p.Replica)
+	}
 	if mutant.CommitEarly {
 		c.await(0, func(*Core) { committed(protocol.None) })
 		return
@@ -156,23 +201,26 @@ func (l local) Read(offset, end int64, then func(batches []byte, ok bool)) {
 	later := func(batches []byte, ok bool) {
 		c.later(func(*Core) { then(batches, ok) })
 	}
-	m := p.log.Marks()
+	m := p.Log.Marks()
 	offset, end = max(offset, m.Start), min(end, m.High)
 	switch {
 	case p.gone || offset >= end:
 		later(nil, true)
 		return
-	case p.log.Fault() != nil: // storage has said why
+	case p.Log.Fault() != nil: // storage has said why
 		later(nil, false)
 		return
 	}
-	exts, where := p.log.Locate(offset, end, loadPiece, true, nil)
+	exts, where := p.Log.Locate(offset, end, loadPiece, true, nil)
 	switch where {
 	case segment.InMemory:
 		later(c.copied(exts), true)
 	case segment.Cold:
-		c.results[c.shard.Read(p.log, offset, end, loadPiece, false)] = waiter{fn: func(c *Core, r segment.Result) {
-			if len(r.Extents) == 0 && !p.gone {
+		c.results[c.shard.Read(p.Log, offset, end, loadPiece, false)] = waiter{fn: func(c *Core, r segment.Result) {
+			if r.Code == protocol.CorruptMessage {
+				c.replicas.Damaged(&p.Replica)
+			}
+			if len(r.Extents) == 0 && !p.gone && p.Leads() {
 				c.log.Error("a coordinator's records cannot be read", "topic", p.topic.meta.Name,
 					"partition", p.tp.Partition, "offset", offset, "code", r.Code.String())
 			}

@@ -213,7 +213,10 @@ func TestEveryStaticNameActs(t *testing.T) {
 }
 
 // startOnly are read at start and shown only when they were given.
-var startOnly = map[string]bool{"broker.rack": true, "advertised.listeners": true,
+var startOnly = map[string]bool{
+	"broker.session.timeout.ms": true, "broker.heartbeat.interval.ms": true, "replica.selector.class": true,
+	"auto.leader.rebalance.enable": true, "leader.imbalance.check.interval.seconds": true,
+	"broker.rack": true, "advertised.listeners": true,
 	"listener.security.protocol.map": true, "controller.listener.names": true}
 
 func engineSource(t *testing.T) string {

@@ -1,13 +1,17 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/engine/admin"
 	"millrace/engine/request"
 	"millrace/engine/share"
 	"millrace/internal/clock"
 	"millrace/internal/heap"
 	"millrace/protocol"
+	"millrace/protocol/hot"
 )
 
 // shareFetch is one ShareFetch request. Its acknowledgements and its reading go on side by side; partitions
@@ -96,7 +100,7 @@ func (t *shareFetch) pass(c *Core) {
 		}
 		home, answered, inLoop := c.id, false, true
 		c.onOwner(tp, func(on *Core, p *partition) {
-			on.readShare(p, r, func(on *Core) {
+			on.readShare(tp, p, r, func(on *Core) {
 				on.call(home, func(c *Core) {
 					t.got(tp, r)
 					if answered = true; !inLoop {
@@ -187,6 +191,7 @@ func (t *shareFetch) finish(c *Core) {
 			c.endShareSession(t.session) // also what was acquired since its connection ended
 		}
 	}
+	c.scratch.hints.reset()
 	at := make(map[protocol.TopicID]int)
 	for _, row := range t.rows.list {
 		i, is := at[row.tp.Topic]
@@ -195,22 +200,29 @@ func (t *shareFetch) finish(c *Core) {
 			at[row.tp.Topic] = i
 			resp.Topics = append(resp.Topics, kmsg.ShareFetchResponseTopic{TopicID: row.tp.Topic})
 		}
-		c.leaderOfShare(row.tp, protocol.Code(row.ErrorCode), protocol.Code(row.AcknowledgeErrorCode),
-			&row.CurrentLeader.LeaderID, &row.CurrentLeader.LeaderEpoch)
+		c.leaderOfShare(t.rq, row.tp, &row.CurrentLeader.LeaderID, &row.CurrentLeader.LeaderEpoch,
+			row.ErrorCode, row.AcknowledgeErrorCode)
 		resp.Topics[i].Partitions = append(resp.Topics[i].Partitions, row.ShareFetchResponseTopicPartition)
+	}
+	for _, e := range c.scratch.hints.nodes {
+		resp.NodeEndpoints = append(resp.NodeEndpoints, shareEndpoint(e))
 	}
 	t.rq.Answer(resp)
 }
 
 // leaderOfShare tells clients of a partition that is not where they believed.
-func (c *Core) leaderOfShare(tp protocol.TopicPartition, code, ack protocol.Code, node, epoch *int32) {
-	if code != protocol.NotLeaderOrFollower && ack != protocol.NotLeaderOrFollower {
+func (c *Core) leaderOfShare(rq *request.Request, tp protocol.TopicPartition, node, epoch *int32, codes ...int16) {
+	if !slices.Contains(codes, int16(protocol.NotLeaderOrFollower)) {
 		return
 	}
-	if top := c.topics.byID[tp.Topic]; top.has(tp.Partition) {
-		p := &top.meta.Partitions[tp.Partition]
-		*node, *epoch = int32(p.Leader), p.LeaderEpoch
+	*node, *epoch = -1, -1
+	if leader := c.hint(rq.Session, tp, protocol.NotLeaderOrFollower); leader.Known {
+		*node, *epoch = leader.ID, leader.Epoch
 	}
+}
+
+func shareEndpoint(e hot.Endpoint) kmsg.ShareFetchResponseNodeEndpoint {
+	return kmsg.ShareFetchResponseNodeEndpoint{NodeID: e.ID, Host: e.Host, Port: e.Port, Rack: admin.Nullable(e.Rack)}
 }
 
 func errorText(code protocol.Code) *string {

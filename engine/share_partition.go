@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/engine/coord"
 	"millrace/engine/share"
 	"millrace/engine/share/state"
 	"millrace/internal/clock"
@@ -119,9 +118,9 @@ func (s *sharePart) load(c *Core, then func(c *Core, code protocol.Code)) {
 	if s.loading = append(s.loading, then); len(s.loading) > 1 {
 		return
 	}
-	c.toState(s.key, func(r *state.Coordinator, now clock.Now, tok coord.Token, out *coord.Effects) {
-		r.Read(now, tok, s.key, s.part.epoch, out)
-	}, func(c *Core, resp kmsg.Response) {
+	read := &stateCall{api: protocol.ReadShareGroupState, key: s.key}
+	read.state.LeaderEpoch = s.part.epoch
+	c.toState(read, func(c *Core, resp kmsg.Response) {
 		p := &resp.(*kmsg.ReadShareGroupStateResponse).Topics[0].Partitions[0]
 		if code := stateCode(protocol.Code(p.ErrorCode)); code != protocol.None || s.gone {
 			s.loaded(c, code)
@@ -162,7 +161,7 @@ func (s *sharePart) load(c *Core, then func(c *Core, code protocol.Code)) {
 // start is where a group begins that never read the partition.
 func (s *sharePart) start(c *Core, known int64, then func(c *Core, start int64)) {
 	s.limits(c)
-	m := s.part.log.Marks()
+	m := s.part.Log.Marks()
 	ago, by := configdef.ResetBy(s.set.reset)
 	switch {
 	case known >= 0:
@@ -170,7 +169,7 @@ func (s *sharePart) start(c *Core, known int64, then func(c *Core, start int64))
 	case by:
 		local{c, s.part}.Find(c.now.Wall-ago.Milliseconds(), func(r segment.Result) {
 			if r.Offset < 0 {
-				r.Offset = s.part.log.Marks().High
+				r.Offset = s.part.Log.Marks().High
 			}
 			then(c, r.Offset)
 		})
@@ -274,9 +273,7 @@ func (s *sharePart) write(c *Core, w *share.Write, then func(c *Core, code proto
 			FirstOffset: b.First, LastOffset: b.Last, DeliveryState: int8(b.State), DeliveryCount: b.Count,
 		})
 	}
-	c.toState(s.key, func(r *state.Coordinator, now clock.Now, tok coord.Token, out *coord.Effects) {
-		r.Write(now, tok, s.key, &p, out)
-	}, func(c *Core, resp kmsg.Response) {
+	c.toState(&stateCall{api: protocol.WriteShareGroupState, key: s.key, state: p}, func(c *Core, resp kmsg.Response) {
 		code := stateCode(protocol.Code(resp.(*kmsg.WriteShareGroupStateResponse).Topics[0].Partitions[0].ErrorCode))
 		then(c, code)
 	})

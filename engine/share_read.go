@@ -30,9 +30,9 @@ const (
 )
 
 // readShare runs on the core that has the partition.
-func (c *Core) readShare(part *partition, r *shareRead, then func(c *Core)) {
+func (c *Core) readShare(tp protocol.TopicPartition, part *partition, r *shareRead, then func(c *Core)) {
 	if part == nil {
-		r.code = protocol.UnknownTopicOrPartition
+		r.code = c.topics.absent(tp)
 		then(c)
 		return
 	}
@@ -54,7 +54,7 @@ func (c *Core) readShare(part *partition, r *shareRead, then func(c *Core)) {
 func (s *sharePart) read(c *Core, r *shareRead, then func(c *Core)) {
 	limits := s.limits(c)
 	for !s.gone && !s.reading && !s.part.frozen {
-		m := s.part.log.Marks()
+		m := s.part.Log.Marks()
 		s.rules.LogStarts(m.Start)
 		from, ok := s.rules.Wants(limits)
 		limit := m.High
@@ -69,7 +69,7 @@ func (s *sharePart) read(c *Core, r *shareRead, then func(c *Core)) {
 			break
 		}
 		most := min(max(2*s.size*r.most, shareReadLeast), shareReadMost, r.bytes)
-		exts, where := s.part.log.Locate(from, limit, most, true, nil)
+		exts, where := s.part.Log.Locate(from, limit, most, true, nil)
 		if where == segment.Cold {
 			s.readCold(c, r, from, limit, most, then)
 			return
@@ -83,7 +83,7 @@ func (s *sharePart) read(c *Core, r *shareRead, then func(c *Core)) {
 		}
 		var aborted []segment.Abort
 		if s.set.committed {
-			aborted = s.part.log.Aborted(from, n, nil)
+			aborted = s.part.Log.Aborted(from, n, nil)
 		}
 		if !s.acquire(c, r, from, c.copied(exts), aborted) {
 			then(c)
@@ -101,7 +101,7 @@ func (s *sharePart) read(c *Core, r *shareRead, then func(c *Core)) {
 // bytesFrom is how much the log has from an offset on, up to a bound. Who is so far behind that it is not in
 // memory has no cause to wait.
 func (s *sharePart) bytesFrom(c *Core, from, limit int64, bound int) (n int) {
-	exts, where := s.part.log.Locate(from, limit, bound+c.batchMax(s.part.topic), true, nil)
+	exts, where := s.part.Log.Locate(from, limit, bound+c.batchMax(s.part.topic), true, nil)
 	if where == segment.Cold {
 		return bound
 	}
@@ -115,7 +115,7 @@ func (s *sharePart) bytesFrom(c *Core, from, limit int64, bound int) (n int) {
 // readCold has storage read. Other members wait meanwhile: they would get the same.
 func (s *sharePart) readCold(c *Core, r *shareRead, from, limit int64, most int, then func(c *Core)) {
 	s.reading = true
-	id := c.shard.Read(s.part.log, from, limit, max(most, 1), s.set.committed)
+	id := c.shard.Read(s.part.Log, from, limit, max(most, 1), s.set.committed)
 	c.results[id] = waiter{fn: func(c *Core, got segment.Result) {
 		s.reading = false
 		data := c.copied(got.Extents)

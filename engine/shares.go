@@ -10,7 +10,6 @@ import (
 	"millrace/engine/share"
 	"millrace/engine/share/state"
 	"millrace/internal/admin/status"
-	"millrace/internal/clock"
 	"millrace/internal/heap"
 	"millrace/protocol"
 )
@@ -70,10 +69,10 @@ func (c *Core) tidyShares() {
 	}
 	for i := range c.shares.parts {
 		p := top.parts[i].part
-		if p == nil || p.frozen || !c.shares.rules.Crowded(i) {
+		if p == nil || p.frozen || !p.Leads() || !c.shares.rules.Crowded(i) {
 			continue
 		}
-		from := p.log.Marks().High
+		from := p.Log.Marks().High
 		c.shares.Do(func(out *coord.Effects) {
 			c.shares.rules.Rewrite(c.now, i, out, func(code protocol.Code) {
 				if code == protocol.None && !p.gone && !p.frozen {
@@ -92,15 +91,13 @@ func (s *shareTable) topicDeleted(c *Core, top *topic) {
 	s.Do(func(out *coord.Effects) { s.rules.TopicsDeleted(c.now, []protocol.TopicID{top.meta.ID}, out) })
 }
 
-// toState has the share coordinator answer on the core that has a state. then gets the answer here.
-func (c *Core) toState(k state.Key,
-	ask func(s *state.Coordinator, now clock.Now, tok coord.Token, out *coord.Effects),
-	then func(c *Core, resp kmsg.Response)) {
+// stateHere has this broker's share coordinator answer, on the core that has a state. then gets the answer here.
+func (c *Core) stateHere(s *stateCall, then func(c *Core, resp kmsg.Response)) {
 	home := c.id
-	c.call(c.shares.coreOf(c, k.String()), func(on *Core) {
+	c.call(c.shares.coreOf(c, s.key.String()), func(on *Core) {
 		on.shares.Ask(func(resp kmsg.Response) {
 			on.call(home, func(c *Core) { then(c, resp) })
-		}, func(tok coord.Token, out *coord.Effects) { ask(on.shares.rules, on.now, tok, out) })
+		}, func(tok coord.Token, out *coord.Effects) { s.ask(on.shares.rules, on.now, tok, out) })
 	})
 }
 

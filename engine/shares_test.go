@@ -8,11 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/engine/coord"
 	shares "millrace/engine/group/share"
 	"millrace/engine/share"
 	"millrace/engine/share/state"
-	"millrace/internal/clock"
 	"millrace/protocol"
 )
 
@@ -37,9 +35,9 @@ func (r *rig) beginShares(topic protocol.TopicID, parts int32) {
 	for n := range parts {
 		r.cores[0].inbox.Post(func(c *Core) {
 			k := state.Key{Group: "g", Topic: topic, Partition: n}
-			c.toState(k, func(s *state.Coordinator, now clock.Now, tok coord.Token, out *coord.Effects) {
-				s.Initialize(now, tok, k, 1, 0, out)
-			}, func(_ *Core, resp kmsg.Response) {
+			begin := &stateCall{api: protocol.InitializeShareGroupState, key: k}
+			begin.state.StateEpoch = 1
+			c.toState(begin, func(_ *Core, resp kmsg.Response) {
 				if p := resp.(*kmsg.InitializeShareGroupStateResponse).Topics[0].Partitions[0]; p.ErrorCode != 0 {
 					r.t.Error(protocol.Code(p.ErrorCode))
 				}
@@ -287,13 +285,11 @@ func TestStatesAreWrittenAnew(t *testing.T) {
 	}
 	for range 400 {
 		c.inbox.Post(func(c *Core) {
-			c.toState(k, func(s *state.Coordinator, now clock.Now, tok coord.Token, out *coord.Effects) {
-				s.Write(now, tok, k, &w, out)
-			}, func(*Core, kmsg.Response) {})
+			c.toState(&stateCall{api: protocol.WriteShareGroupState, key: k, state: w}, func(*Core, kmsg.Response) {})
 		})
 		r.run()
 	}
-	log := c.topics.byName[c.shares.topic].parts[k.PartitionOf(c.shares.parts)].part.log
+	log := c.topics.byName[c.shares.topic].parts[k.PartitionOf(c.shares.parts)].part.Log
 	end := log.Marks().High
 	r.now.Mono = r.now.Mono.Add(6 * time.Minute)
 	r.run()

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"millrace/engine/conn"
+	"millrace/engine/replica"
 	"millrace/internal/arena"
+	"millrace/protocol"
 	"millrace/segment"
 )
 
@@ -133,10 +135,16 @@ func (s *SimBroker) Move(topic string, partition int32, core int, done func(err 
 }
 
 // Stop begins a clean end. Cores are stepped on until they have ended; then Close.
-func (s *SimBroker) Stop() {
+func (s *SimBroker) Stop() { s.b.beginStop() }
+
+// Replica is this broker's of a partition; nil: it has none, or it is between two cores.
+func (s *SimBroker) Replica(tp protocol.TopicPartition) (r *replica.Replica, core int) {
 	for _, c := range s.b.cores {
-		c.inbox.Post(func(c *Core) { c.stop() })
+		if p := c.topics.find(tp); p != nil {
+			return &p.Replica, c.id
+		}
 	}
+	return nil, 0
 }
 
 // Close closes what is open.

@@ -20,7 +20,8 @@ import (
 // snapshotWait is how long the admin server waits for the cores.
 const snapshotWait = time.Second
 
-// Ready is nil once clients are served, but for the time that storage waits, for room as a rule.
+// Ready is nil once clients are served, but for the time that storage waits, for room as a rule, and that
+// replicas are missing.
 func (b *Broker) Ready() error {
 	select {
 	case <-b.ready:
@@ -29,6 +30,9 @@ func (b *Broker) Ready() error {
 	}
 	if _, waits := b.shards[0].Condition(); waits != nil {
 		return fmt.Errorf("storage waits, and refuses produce requests once the journal is full: %w", waits)
+	}
+	if b.others != nil {
+		return b.whole()
 	}
 	return nil
 }
@@ -137,11 +141,11 @@ func (b *Broker) figures() status.Broker {
 	free, _ := b.cfg.FS.Free(b.cfg.DataDir)
 	st := status.Broker{
 		Version: b.cfg.Version, ClusterID: img.ClusterID(), NodeID: b.cfg.NodeID, Started: b.started,
-		IO: b.io, Durability: b.cfg.Durability.String(), DataDir: b.cfg.DataDir, Controller: true,
+		IO: b.io, Durability: b.cfg.Durability.String(), DataDir: b.cfg.DataDir, Cluster: b.clusterFigures(),
 		Brokers: len(img.Brokers()), Topics: img.TopicCount(), ImageIndex: int64(img.Index()),
 		DiskFree: free, HelperFileOps: vfs.Transfers(),
 	}
-	st.OfflineLogs = len(b.Aside())
+	st.OfflineLogs, st.Controller = len(b.Aside()), st.Cluster.Leader == b.cfg.NodeID
 	for _, l := range b.bound {
 		st.Listeners = append(st.Listeners, l.Name+"://"+l.Bind)
 	}
@@ -161,6 +165,9 @@ func (c *Core) figures() status.Core {
 	s.GroupBytes, s.GroupLimit = c.groups.rules.Memory()
 	s.Rebalances = c.groups.rules.Rebalances("")
 	s.Shares = c.shares.figures(c)
+	r, n := &s.Replicas, c.replicas.Stats
+	r.Shrinks, r.Expands, r.Refused, r.Truncations = n.Shrinks, n.Expands, n.Refused, n.Truncations
+	r.BytesIn, r.BytesOut = c.peers.Received, c.peers.Sent
 	if c.shard == nil {
 		return s
 	}
@@ -185,17 +192,22 @@ func (c *Core) figures() status.Core {
 func (c *Core) partitionFigures() []status.Partition {
 	var list []status.Partition
 	for _, p := range c.topics.parts {
-		if p == nil {
+		if p == nil || !slices.Contains(p.Meta().Replicas, c.cfg.NodeID) {
 			continue
 		}
-		m := p.log.Marks()
+		m := p.Log.Marks()
 		meta := &p.topic.meta.Partitions[p.tp.Partition]
 		list = append(list, status.Partition{
 			Topic: p.topic.meta.Name, Partition: p.tp.Partition, Internal: p.topic.meta.Internal,
 			Core: c.id, Leader: meta.Leader, Epoch: p.epoch, Replicas: len(meta.Replicas),
 			InSync: len(meta.ISR), Start: m.Start, Stable: m.LastStable, High: m.High, End: m.End,
-			Bytes: p.log.Bytes(), MessagesIn: p.messagesIn, BytesIn: p.bytesIn, BytesOut: p.bytesOut,
+			Bytes: p.Log.Bytes(), MessagesIn: p.messagesIn, BytesIn: p.bytesIn, BytesOut: p.bytesOut,
 		})
+		if f := &list[len(list)-1]; p.Leads() {
+			records, since := p.Leader.Lag(c.now.Mono, m.End)
+			f.ReplicaLag, f.ReplicaLagTime = min(records, m.End-m.Start), since.Seconds()
+			f.ReplicaLagBytes = p.Log.BytesFrom(m.End - f.ReplicaLag)
+		}
 	}
 	return list
 }
@@ -293,7 +305,7 @@ func (c *Core) timeAt(tp protocol.TopicPartition, offset int64) int64 {
 	if part == nil {
 		return -1
 	}
-	exts, where := part.log.Locate(offset, part.log.Marks().High, 1, true, nil)
+	exts, where := part.Log.Locate(offset, part.Log.Marks().High, 1, true, nil)
 	if where != segment.InMemory {
 		return -1
 	}

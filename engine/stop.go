@@ -44,6 +44,8 @@ func (c *Core) stopStep() {
 	late := (c.now.Mono >= c.drainUntil+drainGrace || mutant.DrainAlone) && c.net.Figures().Live == 0
 	if !c.draining && (c.calm > 1 || late) {
 		c.draining = true
+		c.replicas.Stop()
+		c.peers.Stop()
 		if c.shard != nil {
 			c.shard.Drain()
 		}
@@ -62,5 +64,5 @@ type ending struct {
 
 // ended says whether the driver may leave: everything is flushed, or nothing can be.
 func (c *Core) ended() bool {
-	return c.draining && (c.shard == nil || c.shard.Drained() || c.shard.Err() != nil)
+	return c.draining && c.peers.Quiet() && (c.shard == nil || c.shard.Drained() || c.shard.Err() != nil)
 }

@@ -3,39 +3,42 @@ package engine
 import (
 	"slices"
 
+	"millrace/engine/replica"
 	"millrace/protocol"
 	"millrace/raftmeta"
 	"millrace/raftmeta/configdef"
-	"millrace/replication"
 	"millrace/segment"
 )
 
 // topic is what a core knows of one topic. Every core has its own.
 type topic struct {
-	meta  *raftmeta.Topic
-	cfg   *configdef.TopicConfig
-	parts []owner
+	meta   *raftmeta.Topic
+	cfg    *configdef.TopicConfig
+	policy raftmeta.Policy
+	parts  []owner
 }
 
 // owner says which core has a partition.
 type owner struct {
 	core      int
-	part      *partition // nil on other cores
+	part      *partition // nil on other cores, and where this broker has never had a replica
+	elsewhere bool       // this broker does not lead it
 	migrating bool       // it is on its way to another core: no request begins
 }
 
 // partition is one partition on the core that owns it.
 type partition struct {
-	tp         protocol.TopicPartition
-	topic      *topic
-	log        *segment.Log
+	tp    protocol.TopicPartition
+	topic *topic
+	replica.Replica
+	version    int32 // the partition epoch that it was assigned by
+	cutting    bool  // it is assigned again when storage has done that
 	epoch      int32
 	watchers   []watcher // parked fetches
 	delayed    delayed
 	pinBlocked bool // see readTable.pinBlocked
 	gone       bool // the topic was deleted, or it is another core's now
 	frozen     bool // it is about to become another core's
-	leader     replication.Leader
 	commits    commitQueue
 	shares     map[string]*sharePart // by group
 
@@ -47,9 +50,12 @@ func (t *topic) has(index int32) bool {
 	return t != nil && index >= 0 && int(index) < len(t.parts)
 }
 
-// fault is why nothing of the partition is served: storage has set it aside.
+// fault is why nothing of the partition is served: another broker leads it, or storage has set it aside.
 func (p *partition) fault() protocol.Code {
-	if p.log.Fault() != nil {
+	if !p.Leads() {
+		return protocol.NotLeaderOrFollower
+	}
+	if p.Log.Fault() != nil {
 		return protocol.KafkaStorageError
 	}
 	return protocol.None
@@ -71,10 +77,12 @@ type topicTable struct {
 	parts  []*partition // by Log.User
 	free   []uint32
 	placed map[protocol.TopicPartition]int // the cores of partitions that moved before this start
+	opened *raftmeta.Image                 // by which storage has made its logs, until it is installed
+	due    []*partition                    // to be assigned when the table is whole
 }
 
-func (t *topicTable) init(placed map[protocol.TopicPartition]int) {
-	t.placed = placed
+func (t *topicTable) init(placed map[protocol.TopicPartition]int, opened *raftmeta.Image) {
+	t.placed, t.opened = placed, opened
 	t.image = raftmeta.Empty()
 	t.byName = make(map[string]*topic)
 	t.byID = make(map[protocol.TopicID]*topic)
@@ -110,10 +118,14 @@ func (t *topicTable) resolve(name []byte, id protocol.TopicID) *topic {
 // deleted ones lose them.
 func (c *Core) install(img *raftmeta.Image) {
 	t := &c.topics
+	if first := t.opened; first != nil && c.others != nil { // topics may have been deleted since
+		t.opened = nil
+		c.install(first)
+	}
 	if img.Index() <= t.image.Index() && t.image.Index() > 0 || c.draining {
 		return
 	}
-	d := raftmeta.Diff(t.image, img)
+	before, d := t.image, raftmeta.Diff(t.image, img)
 	t.image = img
 	c.configureStorage()
 	c.limitConns()
@@ -134,6 +146,16 @@ func (c *Core) install(img *raftmeta.Image) {
 			c.update(t.byID[ch.New.ID], ch.New)
 		}
 	}
+	if c.others != nil && !before.Current(c.member.self) { // nothing was done with other brokers so far
+		t.due = slices.DeleteFunc(slices.Clone(t.parts), func(p *partition) bool { return p == nil })
+	}
+	for _, p := range t.due {
+		c.assign(p)
+	}
+	if t.due = nil; d.Brokers && c.others != nil {
+		c.followBrokers(before)
+	}
+	c.replicas.Moved()
 	c.groups.install(c)
 	c.txns.install(c)
 	c.shares.install(c)
@@ -154,7 +176,8 @@ func (c *Core) update(top *topic, meta *raftmeta.Topic) {
 		t.byID[meta.ID] = top
 	}
 	t.byName[meta.Name] = top
-	top.meta = meta
+	old, policy := top.meta, top.policy
+	top.meta, top.policy = meta, t.image.Policy(meta)
 	top.cfg = c.topicConfig(meta)
 	lc := logConfig(top.cfg)
 	for i := len(top.parts); i < len(meta.Partitions); i++ {
@@ -164,16 +187,49 @@ func (c *Core) update(top *topic, meta *raftmeta.Topic) {
 			pl.core = core
 		}
 		pl.migrating = c.moves.closes(tp)
-		if pl.core == c.id {
+		if pl.core == c.id && c.stores(top, tp) {
 			pl.part = c.newPartition(top, tp, lc)
 		}
 		top.parts = append(top.parts, pl)
 	}
 	for i := range top.parts {
-		if p := top.parts[i].part; p != nil {
-			c.lead(p, &meta.Partitions[i])
-			c.shard.Configure(p.log, lc)
+		pl, now := &top.parts[i], &meta.Partitions[i]
+		if pl.elsewhere = now.Leader != c.cfg.NodeID; pl.core != c.id {
+			continue
 		}
+		if old != nil && i < len(old.Partitions) {
+			c.elected(meta, i, &old.Partitions[i])
+		}
+		if pl.part == nil && !pl.migrating && slices.Contains(now.Replicas, c.cfg.NodeID) {
+			pl.part = c.newPartition(top, protocol.TopicPartition{Topic: meta.ID, Partition: int32(i)}, lc)
+		}
+		if p := pl.part; p != nil {
+			c.shard.Configure(p.Log, lc)
+			if p.version == now.PartitionEpoch && policy == top.policy {
+				p.Same(meta)
+			} else {
+				p.version, t.due = now.PartitionEpoch, append(t.due, p)
+			}
+		}
+	}
+}
+
+// stores says whether this broker has a replica of a partition that it hears of, or what is left of one.
+func (c *Core) stores(top *topic, tp protocol.TopicPartition) bool {
+	l := c.shard.Find(tp)
+	return slices.Contains(top.meta.Partitions[tp.Partition].Replicas, c.cfg.NodeID) || l != nil && !c.shard.Forget(l)
+}
+
+// elected counts the elections that this broker wins, and says it aloud if one is unclean.
+func (c *Core) elected(t *raftmeta.Topic, i int, was *raftmeta.Partition) {
+	p := &t.Partitions[i]
+	if p.Leader != c.cfg.NodeID || p.LeaderEpoch == was.LeaderEpoch {
+		return
+	}
+	if c.stats.Replicas.Elections++; p.Unclean != was.Unclean {
+		c.stats.Replicas.Unclean++
+		c.log.Warn("unclean leader election: committed records may be lost", "topic", t.Name, "partition", i,
+			"leader_epoch", p.Unclean)
 	}
 }
 
@@ -182,7 +238,9 @@ func (c *Core) newPartition(top *topic, tp protocol.TopicPartition, lc segment.L
 	if l == nil {
 		l = c.shard.Create(tp, top.meta.Name, lc)
 	}
-	p := &partition{tp: tp, topic: top, log: l}
+	p := &partition{tp: tp, topic: top, version: -1}
+	p.Log = l
+	p.Same(top.meta)
 	t := &c.topics
 	if n := len(t.free); n > 0 {
 		l.User = t.free[n-1]
@@ -213,19 +271,20 @@ func (c *Core) drop(top *topic) {
 			continue
 		}
 		p.gone = true
+		c.replicas.Pause(&p.Replica, true)
 		c.endShares(p)
 		p.commits.settle(c, 0, protocol.UnknownTopicOrPartition)
 		c.reads.wake(c, p)
-		t.parts[p.log.User] = nil
-		t.free = append(t.free, p.log.User)
-		c.shard.Drop(p.log)
+		t.parts[p.Log.User] = nil
+		t.free = append(t.free, p.Log.User)
+		c.shard.Drop(p.Log)
 	}
 }
 
 // partitionOf is the partition of a log, or nil.
 func (t *topicTable) partitionOf(l *segment.Log) *partition {
 	if int(l.User) < len(t.parts) {
-		if p := t.parts[l.User]; p != nil && p.log == l {
+		if p := t.parts[l.User]; p != nil && p.Log == l {
 			return p
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"millrace/internal/mutant"
 	"millrace/protocol"
 	"millrace/protocol/batch"
+	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/producer"
 )
@@ -18,15 +19,19 @@ func (c *Core) endTxn(m txn.Marker) {
 	report := func(c *Core, code protocol.Code) {
 		c.txns.Do(func(out *txn.Effects) { c.txns.rules.Marked(c.now, m.Number, code, out) })
 	}
+	if c.others != nil { // journals of several brokers have no common order
+		c.routeMarker(m, report)
+		return
+	}
 	if p := c.topics.find(markerPartition(m)); p != nil && !c.moves.closes(p.tp) {
 		c.writeMarker(p, m, func(code protocol.Code) { report(c, code) }, nil)
 		return
 	}
 	if mutant.MarkerEarly {
-		c.sendMarker(m, report)
+		c.sendMarker(m, -1, report)
 		return
 	}
-	c.whenDurable(func(c *Core) { c.sendMarker(m, report) })
+	c.whenDurable(func(c *Core) { c.sendMarker(m, -1, report) })
 }
 
 func markerPartition(m txn.Marker) protocol.TopicPartition {
@@ -35,12 +40,12 @@ func markerPartition(m txn.Marker) protocol.TopicPartition {
 
 // sendMarker has a marker written on the core that has its partition. then runs here once readers see it,
 // and with it what it decides; or with the reason why it is not written.
-func (c *Core) sendMarker(m txn.Marker, then func(c *Core, code protocol.Code)) {
+func (c *Core) sendMarker(m txn.Marker, leaderEpoch int32, then func(c *Core, code protocol.Code)) {
 	home := c.id
 	c.onOwner(markerPartition(m), func(on *Core, p *partition) {
 		done := func(code protocol.Code) { on.call(home, func(c *Core) { then(c, code) }) }
-		if p == nil {
-			done(protocol.UnknownTopicOrPartition)
+		if p == nil || replication.Fence(leaderEpoch, p.epoch) != protocol.None {
+			done(on.topics.absent(markerPartition(m)))
 			return
 		}
 		on.writeMarker(p, m, func(code protocol.Code) {
@@ -86,11 +91,11 @@ func (c *Core) admitMarker(p *partition, v batch.View, version int16) protocol.C
 	if c.draining {
 		return protocol.NotLeaderOrFollower
 	}
-	if code := p.fault(); code != protocol.None {
+	if code := c.mayAppend(p, acksAll); code != protocol.None {
 		return code
 	}
 	m, _, _ := producer.MarkerOf(v)
-	if verdict := p.log.Producers().CheckMarker(m, txn.RaisesEpoch(version)); verdict != producer.Accept {
+	if verdict := p.Log.Producers().CheckMarker(m, txn.RaisesEpoch(version)); verdict != producer.Accept {
 		return verdictCode(verdict)
 	}
 	if c.shard.AdmitMarker(len(v)) != segment.Admitted {

@@ -136,9 +136,9 @@ func (c *Core) ask(e *enlisting) {
 	})
 }
 
-// enlistAt has a coordinator answer an Enlist. On its own core that is at once: records of the
+// enlistHere has a coordinator of this broker answer an Enlist. On its own core that is at once: records of the
 // transaction come behind it in the journal.
-func (c *Core) enlistAt(e *txn.Enlist, then func(c *Core, codes []protocol.Code)) {
+func (c *Core) enlistHere(e *txn.Enlist, then func(c *Core, codes []protocol.Code)) {
 	home := c.id
 	c.call(c.txns.coreOf(c, e.TransactionalID), func(on *Core) {
 		on.txns.Ask(func(resp kmsg.Response) {
@@ -172,9 +172,10 @@ func toTxn[R any](c *Core, rq *request.Request, id string, req R,
 	})
 }
 
-// whenDurable calls then once all is durable that this core has stored so far.
+// whenDurable calls then once all is durable that this core has stored so far. In a cluster that is at once: the
+// coordinator goes on only from what is committed.
 func (c *Core) whenDurable(then func(c *Core)) {
-	if c.shard == nil || c.shard.Staged() <= c.shard.Durable() {
+	if c.shard == nil || c.others != nil || c.shard.Staged() <= c.shard.Durable() {
 		then(c)
 		return
 	}

@@ -43,6 +43,7 @@ func Suppose(m *Image, cmd Command) (*Image, Outcome) {
 type builder struct {
 	m     *Image
 	index uint64
+	own   map[protocol.TopicID]*Topic // whose partitions it has copied, and may write
 }
 
 func begin(m *Image, index uint64) *builder {
@@ -73,8 +74,19 @@ func (c InitCluster) apply(b *builder) Outcome {
 }
 
 func (c SetFeatures) apply(b *builder) Outcome {
-	b.setFeatures(c.Features)
-	return Outcome{Items: make([]Item, len(c.Features))}
+	out := Outcome{Items: make([]Item, len(c.Features))}
+	for i, f := range c.Features {
+		for j := range b.m.brokers {
+			if k := &b.m.brokers[j]; k.Supports != nil && !k.Can(f) {
+				out.Items[i] = Item{Code: protocol.InvalidUpdateVersion, Message: fmt.Sprintf(
+					"Invalid update version %d for feature %s. Broker %d does not support it.", f.Level, f.Name, k.ID)}
+			}
+		}
+	}
+	if out.Code() == protocol.None {
+		b.setFeatures(c.Features)
+	}
+	return out
 }
 
 func (b *builder) setFeatures(list []Feature) {
@@ -121,7 +133,7 @@ func (b *builder) create(t *NewTopic) Item {
 		return it
 	}
 	topic := &Topic{ID: t.ID, Name: t.Name, Internal: InternalTopic(t.Name), Created: b.index,
-		Partitions: appendPartitions(nil, t.Replicas), Configs: noConfigs}
+		Partitions: b.appendPartitions(nil, t.Replicas), Configs: noConfigs}
 	if len(t.Configs) > 0 {
 		topic.Configs = b.newConfigs(slices.Clone(t.Configs))
 	}
@@ -133,6 +145,17 @@ func (b *builder) create(t *NewTopic) Item {
 
 // checkReplicas looks again at what the planner chose: a broker may have gone meanwhile.
 func (b *builder) checkReplicas(parts [][]protocol.NodeID) Item {
+	it := b.checkAssignment(parts)
+	for i := 0; i < len(parts) && it.Code == protocol.None; i++ {
+		if !slices.ContainsFunc(parts[i], b.active) {
+			it = Item{Code: protocol.InvalidReplicaAssignment, Message: fmt.Sprintf("All brokers specified in the "+
+				"manual partition assignment for partition %d are fenced or in controlled shutdown.", i)}
+		}
+	}
+	return it
+}
+
+func (b *builder) checkAssignment(parts [][]protocol.NodeID) Item {
 	bad := func(format string, args ...any) Item {
 		return Item{Code: protocol.InvalidReplicaAssignment,
 			Message: fmt.Sprintf(format, args...)}
@@ -160,11 +183,12 @@ func (b *builder) checkReplicas(parts [][]protocol.NodeID) Item {
 	return Item{}
 }
 
-func appendPartitions(parts []Partition, replicas [][]protocol.NodeID) []Partition {
+func (b *builder) appendPartitions(parts []Partition, replicas [][]protocol.NodeID) []Partition {
 	all := make([]Partition, len(parts), len(parts)+len(replicas))
 	copy(all, parts)
 	for _, r := range replicas {
-		all = append(all, Partition{Leader: r[0], Replicas: r, ISR: r})
+		isr := keep(r, b.active)
+		all = append(all, Partition{Leader: isr[0], Replicas: r, ISR: isr})
 	}
 	return all
 }
@@ -230,7 +254,7 @@ func (b *builder) grow(p *MorePartitions) Item {
 		return it
 	}
 	n := *t
-	n.Partitions = appendPartitions(t.Partitions, p.Replicas)
+	n.Partitions = b.appendPartitions(t.Partitions, p.Replicas)
 	b.put(&n)
 	b.m.partitions += len(p.Replicas)
 	return Item{Topic: p.Topic}
@@ -267,12 +291,7 @@ func (c RegisterBroker) apply(b *builder) Outcome {
 	} else if c.NewEpochs {
 		b.newEpochs(c.ID)
 	}
-	all := slices.DeleteFunc(slices.Clone(b.m.brokers),
-		func(o Broker) bool { return o.ID == c.ID })
-	all = append(all, Broker{ID: c.ID, Incarnation: c.Incarnation, Epoch: epoch,
-		Rack: c.Rack, Endpoints: c.Endpoints})
-	slices.SortFunc(all, func(x, y Broker) int { return int(x.ID) - int(y.ID) })
-	b.m.brokers = all
+	b.putBroker(Broker{ID: c.ID, Incarnation: c.Incarnation, Epoch: epoch, Rack: c.Rack, Endpoints: c.Endpoints})
 	out := one(protocol.None, "")
 	out.BrokerEpoch = epoch
 	return out
@@ -280,24 +299,13 @@ func (c RegisterBroker) apply(b *builder) Outcome {
 
 // newEpochs starts a new leader epoch in every partition that a broker leads.
 func (b *builder) newEpochs(id protocol.NodeID) {
-	for _, t := range sortedTopics(b.m.topics) {
-		var parts []Partition
-		for i := range t.Partitions {
-			if t.Partitions[i].Leader != id {
-				continue
-			}
-			if parts == nil {
-				parts = slices.Clone(t.Partitions)
-			}
-			parts[i].LeaderEpoch++
-			parts[i].PartitionEpoch++
+	b.eachPartition(func(t *Topic, _ Policy, i int) {
+		if p := t.Partitions[i]; p.Leader == id {
+			p.LeaderEpoch++
+			p.PartitionEpoch++
+			b.setPartition(t.ID, i, p)
 		}
-		if parts != nil {
-			n := *t
-			n.Partitions = parts
-			b.put(&n)
-		}
-	}
+	})
 }
 
 func (c Purged) apply(b *builder) Outcome {

@@ -11,8 +11,12 @@ import (
 
 func (c SetConfigs) apply(b *builder) Outcome {
 	out := Outcome{Items: make([]Item, len(c.Resources))}
+	before := b.m.clone()
 	for i := range c.Resources {
 		out.Items[i] = b.edit(&c.Resources[i])
+	}
+	if b.m.Clustered() {
+		b.followPolicies(before)
 	}
 	return out
 }

@@ -24,6 +24,13 @@ func samples() []Command {
 			{OpDelete, "z", "", ""}}}, {Resource: Resource{ResourceClientMetrics, "m"}}}},
 		AllocateProducerIDs{1000},
 		RegisterBroker{7, [16]byte{1, 2}, "rack", []Endpoint{{"L", "host", 9092, 3}}, true},
+		Register{Broker{ID: 2, Identity: Identity{[16]byte{3}, 4, "h:1"}, Journals: 2, Supports: []FeatureRange{{Rules, 0, 1}}}, true},
+		BrokerState{ShuttingDown, []Member{{1, 2}}},
+		AlterPartition{Member{1, 2}, []InSync{{protocol.TopicPartition{Partition: 1}, 3, 4, []Member{{1, -1}}}}},
+		Resign{Member{1, 2}, protocol.TopicPartition{Partition: 1}, true},
+		ElectLeaders{true, []protocol.TopicPartition{{Partition: 1}}},
+		Reassign{true, []Target{{protocol.TopicPartition{Partition: 1}, []protocol.NodeID{2, 1}}, {}}},
+		Unregister{3},
 		Purged{7, []protocol.TopicID{id(3)}},
 	}
 }

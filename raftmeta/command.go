@@ -80,7 +80,7 @@ type SetConfigs struct{ Resources []ResourceEdits }
 // AllocateProducerIDs takes the next Count producer ids.
 type AllocateProducerIDs struct{ Count int32 }
 
-// RegisterBroker adds or replaces a broker.
+// RegisterBroker adds or replaces a broker that has no peers. Those of a cluster use Register.
 type RegisterBroker struct {
 	ID          protocol.NodeID
 	Incarnation [16]byte
@@ -96,3 +96,79 @@ type Purged struct {
 	Broker protocol.NodeID
 	IDs    []protocol.TopicID
 }
+
+// Register adds or replaces a broker of a cluster. It is fenced until the controller has heard from it. Refusals:
+// DUPLICATE_BROKER_REGISTRATION (another directory has the id and lives), STALE_BROKER_EPOCH (a later start of this
+// directory is known), UNSUPPORTED_VERSION (a finalized level that its program lacks).
+type Register struct {
+	Broker Broker // but for what Apply decides: epoch and state
+	// Lossless says that it has all that it ever acknowledged: KIP-966's clean shutdown.
+	Lossless bool
+}
+
+// Member is one start of a broker (KIP-903).
+type Member struct {
+	ID    protocol.NodeID
+	Epoch int64
+}
+
+// State is what a registered broker is to the others.
+type State uint8
+
+// A broker that shuts down is not unfenced any more.
+const (
+	Unfenced State = iota
+	Fenced
+	ShuttingDown
+)
+
+// BrokerState puts brokers into a state: they leave every in-sync set, or partitions without a leader get one. One
+// item for each; STALE_BROKER_EPOCH for who has started again since.
+type BrokerState struct {
+	State   State
+	Brokers []Member
+}
+
+// InSync is the in-sync set that a leader asks for, and the partition as it knows it.
+type InSync struct {
+	Of             protocol.TopicPartition
+	LeaderEpoch    protocol.Epoch
+	PartitionEpoch int32
+	ISR            []Member // the epochs count of those who are new in it
+}
+
+// AlterPartition changes in-sync sets (KIP-497). Each item that is taken raises the partition epoch, also when the set
+// stays: that voids whatever else its leader has asked for.
+type AlterPartition struct {
+	Leader     Member
+	Partitions []InSync
+}
+
+// Resign takes a replica out of the in-sync set at its own wish, and the lead from it. Without another one in sync
+// the answer is ELIGIBLE_LEADERS_NOT_AVAILABLE.
+type Resign struct {
+	Broker Member
+	Of     protocol.TopicPartition
+	Lost   bool // its copy is damaged: it is no eligible leader either
+}
+
+// ElectLeaders gives partitions their preferred leaders, or, if Unclean, any to those that have none (KIP-460).
+type ElectLeaders struct {
+	Unclean    bool
+	Partitions []protocol.TopicPartition
+}
+
+// Target is the replicas that a partition shall have; none cancels its reassignment.
+type Target struct {
+	Of       protocol.TopicPartition
+	Replicas []protocol.NodeID
+}
+
+// Reassign begins or cancels reassignments (KIP-455). KeepFactor refuses another number of replicas (KIP-860).
+type Reassign struct {
+	KeepFactor bool
+	Partitions []Target
+}
+
+// Unregister forgets a broker.
+type Unregister struct{ ID protocol.NodeID }

@@ -18,6 +18,13 @@ const (
 	kindAllocateProducerIDs
 	kindRegisterBroker
 	kindPurged
+	kindRegister
+	kindBrokerState
+	kindAlterPartition
+	kindResign
+	kindElectLeaders
+	kindReassign
+	kindUnregister
 )
 
 func (InitCluster) kind() kind         { return kindInitCluster }
@@ -29,6 +36,13 @@ func (SetConfigs) kind() kind          { return kindSetConfigs }
 func (AllocateProducerIDs) kind() kind { return kindAllocateProducerIDs }
 func (RegisterBroker) kind() kind      { return kindRegisterBroker }
 func (Purged) kind() kind              { return kindPurged }
+func (Register) kind() kind            { return kindRegister }
+func (BrokerState) kind() kind         { return kindBrokerState }
+func (AlterPartition) kind() kind      { return kindAlterPartition }
+func (Resign) kind() kind              { return kindResign }
+func (ElectLeaders) kind() kind        { return kindElectLeaders }
+func (Reassign) kind() kind            { return kindReassign }
+func (Unregister) kind() kind          { return kindUnregister }
 
 // Encode makes the bytes of a log entry.
 func Encode(c Command) ([]byte, error) {
@@ -87,6 +101,25 @@ var bodies = [256]func(*reader) Command{
 	kindPurged: func(r *reader) Command {
 		return Purged{Broker: r.varint32(), IDs: readIDs(r)}
 	},
+	kindRegister: func(r *reader) Command { return Register{Broker: readClusterBroker(r), Lossless: r.boolean()} },
+	kindBrokerState: func(r *reader) Command {
+		c := BrokerState{State: State(r.u8()), Brokers: many(r, 2, readMember)}
+		if c.State > ShuttingDown {
+			r.fail("broker state unknown")
+		}
+		return c
+	},
+	kindAlterPartition: func(r *reader) Command {
+		return AlterPartition{Leader: readMember(r), Partitions: many(r, 20, readInSync)}
+	},
+	kindResign: func(r *reader) Command { return Resign{Broker: readMember(r), Of: readPlace(r), Lost: r.boolean()} },
+	kindElectLeaders: func(r *reader) Command {
+		return ElectLeaders{Unclean: r.boolean(), Partitions: many(r, 17, readPlace)}
+	},
+	kindReassign: func(r *reader) Command {
+		return Reassign{KeepFactor: r.boolean(), Partitions: many(r, 18, readTarget)}
+	},
+	kindUnregister: func(r *reader) Command { return Unregister{ID: r.varint32()} },
 }
 
 func (c InitCluster) appendBody(b []byte) []byte {
@@ -113,6 +146,58 @@ func (c RegisterBroker) appendBody(b []byte) []byte {
 func (c Purged) appendBody(b []byte) []byte {
 	return putMany(putVarint(b, int64(c.Broker)), c.IDs, putID)
 }
+
+func (c Register) appendBody(b []byte) []byte {
+	return putBool(putClusterBroker(b, c.Broker), c.Lossless)
+}
+
+func (c BrokerState) appendBody(b []byte) []byte {
+	return putMany(append(b, byte(c.State)), c.Brokers, putMember)
+}
+
+func (c AlterPartition) appendBody(b []byte) []byte {
+	return putMany(putMember(b, c.Leader), c.Partitions, putInSync)
+}
+
+func (c Resign) appendBody(b []byte) []byte {
+	return putBool(putPlace(putMember(b, c.Broker), c.Of), c.Lost)
+}
+
+func (c ElectLeaders) appendBody(b []byte) []byte {
+	return putMany(putBool(b, c.Unclean), c.Partitions, putPlace)
+}
+
+func (c Reassign) appendBody(b []byte) []byte {
+	return putMany(putBool(b, c.KeepFactor), c.Partitions, putTarget)
+}
+
+func (c Unregister) appendBody(b []byte) []byte { return putVarint(b, int64(c.ID)) }
+
+func readMember(r *reader) Member { return Member{ID: r.varint32(), Epoch: r.varint64()} }
+
+func putMember(b []byte, m Member) []byte { return putVarint(putVarint(b, int64(m.ID)), m.Epoch) }
+
+func readPlace(r *reader) protocol.TopicPartition {
+	return protocol.TopicPartition{Topic: r.id(), Partition: r.varint32()}
+}
+
+func putPlace(b []byte, tp protocol.TopicPartition) []byte {
+	return putVarint(putID(b, tp.Topic), int64(tp.Partition))
+}
+
+func readInSync(r *reader) InSync {
+	return InSync{Of: readPlace(r), LeaderEpoch: r.varint32(), PartitionEpoch: r.varint32(),
+		ISR: many(r, 2, readMember)}
+}
+
+func putInSync(b []byte, s InSync) []byte {
+	b = putVarint(putVarint(putPlace(b, s.Of), int64(s.LeaderEpoch)), int64(s.PartitionEpoch))
+	return putMany(b, s.ISR, putMember)
+}
+
+func readTarget(r *reader) Target { return Target{Of: readPlace(r), Replicas: r.nodes()} }
+
+func putTarget(b []byte, t Target) []byte { return putNodes(putPlace(b, t.Of), t.Replicas) }
 
 func readIDs(r *reader) []protocol.TopicID {
 	return many(r, 16, func(r *reader) protocol.TopicID { return r.id() })

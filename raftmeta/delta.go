@@ -44,7 +44,7 @@ func Diff(old, to *Image) Delta {
 	slices.SortFunc(d.Changed, func(a, b TopicChange) int { return byName(a.New, b.New) })
 	slices.SortFunc(d.Configs, byResource)
 	d.Brokers = !slices.EqualFunc(old.brokers, to.brokers, func(a, b Broker) bool {
-		return a.ID == b.ID && a.Epoch == b.Epoch && a.Fenced == b.Fenced &&
+		return a.ID == b.ID && a.Epoch == b.Epoch && a.Changed == b.Changed &&
 			a.Rack == b.Rack && slices.Equal(a.Endpoints, b.Endpoints)
 	})
 	return d

@@ -17,6 +17,9 @@
 //	I5  A topic id, once deleted, stays in the image until every broker that may hold its
 //	    data has said that the data is gone.
 //	I6  Producer ids are handed out once.
+//	I7  Who is in the ISR or the ELR of a partition has all that is committed of it. Nobody else is elected, but
+//	    where the topic or an operator asks for it; then Partition.Unclean says so.
+//	I8  A leader epoch is that of one start of one broker.
 //
 // Format of a command, all integers big-endian or uvarint (docs/FORMATS.md):
 //

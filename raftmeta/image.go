@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"sort"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -105,12 +107,42 @@ func (m *Image) Brokers() []Broker { return m.brokers }
 
 // Broker finds one broker, nil if it never registered.
 func (m *Image) Broker(id protocol.NodeID) *Broker {
-	for i := range m.brokers {
-		if m.brokers[i].ID == id {
-			return &m.brokers[i]
-		}
+	i := sort.Search(len(m.brokers), func(i int) bool { return m.brokers[i].ID >= id })
+	if i < len(m.brokers) && m.brokers[i].ID == id {
+		return &m.brokers[i]
 	}
 	return nil
+}
+
+// Clustered says whether the commands of a cluster may be proposed.
+func (m *Image) Clustered() bool { return m.Feature(Rules) > 0 }
+
+// Configs on which all brokers have to agree. They are the topic's or the cluster's, never those of a broker's file.
+const (
+	MinInSync       = "min.insync.replicas"
+	UncleanElection = "unclean.leader.election.enable"
+)
+
+// Policy is what those say of a topic.
+type Policy struct {
+	MinInSync int
+	Unclean   bool
+}
+
+// Min is how many replicas of a partition have to be in sync for anything to be committed.
+func (y Policy) Min(p *Partition) int { return min(y.MinInSync, len(p.Replicas)-len(p.Adding)) }
+
+// Policy is that of a topic.
+func (m *Image) Policy(t *Topic) Policy {
+	value := func(name string) string {
+		s, set := t.Configs.Get(name)
+		if !set {
+			s, _ = m.Configs(Resource{Type: ResourceBroker}).Get(name)
+		}
+		return strings.TrimSpace(s)
+	}
+	n, _ := strconv.Atoi(value(MinInSync))
+	return Policy{MinInSync: max(n, 1), Unclean: strings.EqualFold(value(UncleanElection), "true")}
 }
 
 // Features lists the finalized levels by name. Shared, do not write.

@@ -1,6 +1,7 @@
 package raftmeta
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -84,7 +85,7 @@ func PlanPartitions(m *Image, t *Topic, count int32,
 		return p, notAnIncrease(t, int(count))
 	}
 	more := int(count) - have
-	rf := len(t.Partitions[0].Replicas)
+	rf := len(t.Partitions[0].Replicas) - len(t.Partitions[0].Removing)
 	if assignments == nil {
 		var it Item
 		p.Replicas, it = Assign(m, more, rf)
@@ -110,8 +111,9 @@ func PlanPartitions(m *Image, t *Topic, count int32,
 	return p, Item{}
 }
 
-// Assign places n partitions of rf replicas: leaders round robin over the brokers, racks
-// mixed, starting where the partitions so far end.
+// Assign places n partitions of rf replicas: leaders round robin over the active brokers, starting where the
+// partitions so far end; each partition on as many racks as there can be. Followers shift from round to round, so
+// that no single broker inherits all that another one led. Fenced brokers are taken when the others are too few.
 func Assign(m *Image, n, rf int) ([][]protocol.NodeID, Item) {
 	if n > MaxPartitionsPerRequest {
 		return nil, Item{Code: protocol.PolicyViolation,
@@ -121,49 +123,62 @@ func Assign(m *Image, n, rf int) ([][]protocol.NodeID, Item) {
 		return nil, Item{Code: protocol.InvalidPartitions,
 			Message: "Number of partitions was set to an invalid non-positive value."}
 	}
-	ids := striped(m.brokers)
-	if rf <= 0 || rf > len(ids) {
+	if rf <= 0 || rf > len(m.brokers) {
 		return nil, Item{Code: protocol.InvalidReplicationFactor, Message: fmt.Sprintf(
 			"Unable to replicate the partition %d time(s): The target replication factor of "+
 				"%d cannot be reached because only %d broker(s) are registered or "+
 				"some brokers have all their log directories cordoned.",
-			rf, rf, len(ids))}
+			rf, rf, len(m.brokers))}
 	}
-	parts, flat := make([][]protocol.NodeID, n), make([]protocol.NodeID, n*rf)
+	active, fenced := striped(m.brokers, true), striped(m.brokers, false)
+	if len(active) == 0 {
+		return nil, Item{Code: protocol.InvalidReplicationFactor, Message: fmt.Sprintf(
+			"Unable to replicate the partition %d time(s): All brokers are currently fenced.", rf)}
+	}
+	parts := make([][]protocol.NodeID, n)
 	for p := range parts {
-		replicas := flat[p*rf : (p+1)*rf : (p+1)*rf]
-		for r := range replicas {
-			replicas[r] = ids[(m.partitions+p+r)%len(ids)]
+		chosen := place(active, m.partitions+p, min(rf, len(active)))
+		if len(chosen) < rf {
+			chosen = append(chosen, place(fenced, m.partitions+p, rf-len(chosen))...)
 		}
-		parts[p] = replicas
+		parts[p] = make([]protocol.NodeID, rf)
+		for i, b := range chosen {
+			parts[p][i] = b.ID
+		}
 	}
 	return parts, Item{}
 }
 
-// striped orders brokers so that neighbours are on different racks where that is possible.
-func striped(brokers []Broker) []protocol.NodeID {
-	racks := map[string][]protocol.NodeID{}
-	var names []string
-	for i := range brokers {
-		b := &brokers[i]
-		if b.Fenced {
-			continue
-		}
-		if racks[b.Rack] == nil {
-			names = append(names, b.Rack)
-		}
-		racks[b.Rack] = append(racks[b.Rack], b.ID)
-	}
-	slices.Sort(names)
-	ids := make([]protocol.NodeID, 0, len(brokers))
-	for round, more := 0, true; more; round++ {
-		more = false
-		for _, rack := range names {
-			if round < len(racks[rack]) {
-				ids = append(ids, racks[rack][round])
-				more = true
+// place chooses rf of the brokers for the partition of a number.
+func place(brokers []*Broker, number, rf int) []*Broker {
+	n := len(brokers)
+	chosen := []*Broker{brokers[number%n]}
+	for most := 1; len(chosen) < rf; most++ { // in one rack
+		for i := 0; i < n-1 && len(chosen) < rf; i++ {
+			b, inRack := brokers[(number+1+(number/n+i)%(n-1))%n], 0
+			for _, other := range chosen {
+				if other.Rack == b.Rack && b.Rack != "" {
+					inRack++
+				}
+			}
+			if inRack < most && !slices.Contains(chosen, b) {
+				chosen = append(chosen, b)
 			}
 		}
 	}
-	return ids
+	return chosen
+}
+
+// striped orders the brokers that are active, or those that are not, so that neighbours are on different racks
+// where that is possible.
+func striped(brokers []Broker, active bool) (list []*Broker) {
+	inRack, round := map[string]int{}, map[*Broker]int{}
+	for i := range brokers {
+		if b := &brokers[i]; b.Active() == active {
+			inRack[b.Rack]++
+			round[b], list = inRack[b.Rack], append(list, b)
+		}
+	}
+	slices.SortFunc(list, func(a, b *Broker) int { return cmp.Or(round[a]-round[b], cmp.Compare(a.Rack, b.Rack)) })
+	return list
 }

@@ -13,6 +13,8 @@ var (
 	ErrClosed = errors.New("raftmeta: quorum closed")
 	// ErrNoSpace answers what would make the image grow while the disk is nearly full.
 	ErrNoSpace = errors.New("raftmeta: the disk is nearly full")
+	// ErrNoLeader says that no majority was reached in time. The fate of a proposal is unknown.
+	ErrNoLeader = errors.New("raftmeta: the quorum has no leader that answers")
 	// ErrBusy answers a proposal beyond what may wait.
 	ErrBusy = errors.New("raftmeta: too many proposals wait")
 )
@@ -35,7 +37,7 @@ type Outcome struct {
 	Items []Item
 	// FirstProducerID is the first of the block, for AllocateProducerIDs.
 	FirstProducerID int64
-	// BrokerEpoch is set for RegisterBroker.
+	// BrokerEpoch is set for RegisterBroker and Register.
 	BrokerEpoch int64
 }
 

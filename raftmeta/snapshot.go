@@ -14,22 +14,42 @@ import (
 // Everything in the body is sorted, so equal images have equal bytes.
 const (
 	snapshotMagic   = "MRIM"
-	snapshotVersion = 1
+	snapshotVersion = 2 // of a cluster; 1 lacks what only that has
 	// minPartition is the least a partition takes in a snapshot.
 	minPartition = 7
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+// layout is what differs between the versions.
+type layout struct {
+	putBroker     func([]byte, Broker) []byte
+	readBroker    func(*reader) Broker
+	putPartition  func([]byte, Partition) []byte
+	readPartition func(*reader) Partition
+}
+
+var layouts = [snapshotVersion + 1]layout{
+	1: {putBroker, readBroker, putPartition, readPartition},
+	2: {putClusterBroker, readClusterBroker, putClusterPartition, readClusterPartition},
+}
+
+func (m *Image) version() byte {
+	if m.Clustered() {
+		return snapshotVersion
+	}
+	return 1
+}
+
 // EncodeImage makes the bytes of a snapshot.
 func EncodeImage(m *Image) []byte {
-	b := append([]byte(snapshotMagic), snapshotVersion)
+	b, l := append([]byte(snapshotMagic), m.version()), layouts[m.version()]
 	b = putUvarint(b, m.index)
 	b = putStr(b, m.clusterID)
 	b = putVarint(b, m.nextPID)
 	b = putMany(b, m.features, putFeature)
-	b = putMany(b, m.brokers, putBroker)
-	b = putMany(b, m.Topics(), putTopic)
+	b = putMany(b, m.brokers, l.putBroker)
+	b = putMany(b, m.Topics(), l.putTopic)
 	b = putMany(b, m.DeletedTopics(), putDeleted)
 	var res []Resource
 	for _, t := range []ResourceType{ResourceBroker, ResourceBrokerLogger,
@@ -53,21 +73,21 @@ func DecodeImage(p []byte) (*Image, error) {
 	if n < len(snapshotMagic)+1 || string(p[:4]) != snapshotMagic {
 		return nil, formatError("not a snapshot of the image")
 	}
-	if p[4] != snapshotVersion {
+	if p[4] < 1 || p[4] > snapshotVersion {
 		return nil, formatError("snapshot version %d; this binary knows %d", p[4],
 			snapshotVersion)
 	}
 	if crc32.Checksum(p[:n], castagnoli) != binary.BigEndian.Uint32(p[n:]) {
 		return nil, formatError("snapshot damaged: its CRC does not match")
 	}
-	r := reader{p: p[5:n]}
+	r, l := reader{p: p[5:n]}, layouts[p[4]]
 	b := &builder{m: Empty()}
 	b.m.index = r.uvarint()
 	b.m.clusterID = r.str()
 	b.m.nextPID = r.varint64()
 	b.m.features = many(&r, 2, readFeature)
-	b.m.brokers = many(&r, 21, readBroker)
-	for _, t := range many(&r, 21, readTopic) {
+	b.m.brokers = many(&r, 21, l.readBroker)
+	for _, t := range many(&r, 21, l.readTopic) {
 		if b.m.Topic(t.Name) != nil || b.m.TopicByID(t.ID) != nil || len(t.Partitions) == 0 {
 			r.fail("topic twice or without partitions")
 			break
@@ -101,15 +121,33 @@ func readBroker(r *reader) Broker {
 		Fenced: r.boolean(), Endpoints: many(r, 4, readEndpoint)}
 }
 
-func putTopic(b []byte, t *Topic) []byte {
-	b = putUvarint(putStr(putID(b, t.ID), t.Name), t.Created)
-	return putConfigs(putMany(b, t.Partitions, putPartition), t.Configs)
+func putClusterBroker(b []byte, k Broker) []byte {
+	b = putStr(putUvarint(putID(putBroker(b, k), k.Directory), k.Starts), k.Peer)
+	b = putVarint(putUvarint(putBool(b, k.ShuttingDown), k.Changed), int64(k.Journals))
+	return putMany(b, k.Supports, func(b []byte, f FeatureRange) []byte {
+		return putVarint(putVarint(putStr(b, f.Name), int64(f.Min)), int64(f.Max))
+	})
 }
 
-func readTopic(r *reader) *Topic {
+func readClusterBroker(r *reader) Broker {
+	k := readBroker(r)
+	k.Identity = Identity{Directory: r.id(), Starts: r.uvarint(), Peer: r.str()}
+	k.ShuttingDown, k.Changed, k.Journals = r.boolean(), r.uvarint(), r.varint32()
+	k.Supports = many(r, 3, func(r *reader) FeatureRange {
+		return FeatureRange{Name: r.str(), Min: r.varint16(), Max: r.varint16()}
+	})
+	return k
+}
+
+func (l layout) putTopic(b []byte, t *Topic) []byte {
+	b = putUvarint(putStr(putID(b, t.ID), t.Name), t.Created)
+	return putConfigs(putMany(b, t.Partitions, l.putPartition), t.Configs)
+}
+
+func (l layout) readTopic(r *reader) *Topic {
 	t := &Topic{ID: r.id(), Name: r.str(), Created: r.uvarint()}
 	t.Internal = InternalTopic(t.Name)
-	t.Partitions = many(r, minPartition, readPartition)
+	t.Partitions = many(r, minPartition, l.readPartition)
 	t.Configs = readConfigs(r)
 	return t
 }
@@ -124,6 +162,16 @@ func readPartition(r *reader) Partition {
 	return Partition{Leader: r.varint32(), LeaderEpoch: r.varint32(),
 		PartitionEpoch: r.varint32(), Replicas: r.nodes(), ISR: r.nodes(), ELR: r.nodes(),
 		LastKnownELR: r.nodes()}
+}
+
+func putClusterPartition(b []byte, p Partition) []byte {
+	return putVarint(putNodes(putNodes(putPartition(b, p), p.Adding), p.Removing), int64(p.Unclean))
+}
+
+func readClusterPartition(r *reader) Partition {
+	p := readPartition(r)
+	p.Adding, p.Removing, p.Unclean = r.nodes(), r.nodes(), r.varint32()
+	return p
 }
 
 func putConfigs(b []byte, c *Configs) []byte {

@@ -14,8 +14,21 @@ type Partition struct {
 	Replicas       []protocol.NodeID
 	ISR            []protocol.NodeID
 	ELR            []protocol.NodeID // eligible leader replicas (KIP-966)
-	LastKnownELR   []protocol.NodeID
+	LastKnownELR   []protocol.NodeID // were eligible, and may have lost records since
+	// Adding and Removing are among Replicas while a reassignment is under way (KIP-455).
+	Adding, Removing []protocol.NodeID
+	// Unclean is the leader epoch of the last election that may have lost committed records; 0: there was none.
+	Unclean protocol.Epoch
 }
+
+// NoLeader is Partition.Leader of a partition that is offline.
+const NoLeader protocol.NodeID = -1
+
+// Reassigning says whether replicas are being added or removed.
+func (p *Partition) Reassigning() bool { return len(p.Adding)+len(p.Removing) > 0 }
+
+// UnderReplicated has Kafka's meaning: replicas that are being added do not count.
+func (p *Partition) UnderReplicated() bool { return len(p.ISR) < len(p.Replicas)-len(p.Adding) }
 
 // Topic is one topic with all its partitions; its index in Partitions is the number.
 type Topic struct {
@@ -103,6 +116,43 @@ type Broker struct {
 	Rack        string   // "" when none
 	Fenced      bool
 	Endpoints   []Endpoint
+
+	// The rest is known of the brokers of a cluster: from level 1 of Rules on.
+	Identity
+	ShuttingDown bool
+	Changed      uint64 // log index at which it was registered, fenced or unfenced, or began to shut down
+	Journals     int32  // so many of its cores have partitions
+	Supports     []FeatureRange
+}
+
+// Identity is a data directory as a member of the quorum.
+type Identity struct {
+	Directory [16]byte // directory.id
+	Starts    uint64   // how often it has joined: a copy that says less is an old one
+	Peer      string   // HOST:PORT at which other brokers reach it
+}
+
+// Active says whether a broker may lead, and be in sync. One that is not registered (nil) may not.
+func (b *Broker) Active() bool { return b != nil && !b.Fenced && !b.ShuttingDown }
+
+// Can says whether the broker's program has a level of a feature. Everybody has level 0 of one that it does not know.
+func (b *Broker) Can(f Feature) bool {
+	for _, r := range b.Supports {
+		if r.Name == f.Name {
+			return r.Min <= f.Level && f.Level <= r.Max
+		}
+	}
+	return f.Level == 0
+}
+
+// Rules is the feature that says which commands and formats are in use. At level 0, that of a broker without
+// peers, nothing is written that a program without clusters could not read.
+const Rules = "millrace.rules"
+
+// FeatureRange is the levels of a feature that a program has.
+type FeatureRange struct {
+	Name     string
+	Min, Max int16
 }
 
 // Feature is one finalized feature level.

@@ -1,25 +1,15 @@
 package replication
 
 import (
-	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
+	"millrace/internal/clock"
 	"millrace/protocol"
+	"millrace/segment/epoch"
 )
-
-func TestAloneInSync(t *testing.T) {
-	var l Leader
-	if h := l.Install(7, 1, []protocol.NodeID{7}, 3, 5); h != 5 {
-		t.Fatalf("High is %d when it begins to lead, 5 is durable", h)
-	}
-	if h := l.Durable(9); h != 9 {
-		t.Fatalf("High is %d, 9 is durable", h)
-	}
-	if n := testing.AllocsPerRun(100, func() { l.Durable(9); l.Install(7, 1, []protocol.NodeID{7}, 9, 9) }); n != 0 {
-		t.Fatalf("%v allocations", n)
-	}
-}
 
 func TestFence(t *testing.T) {
 	for _, c := range []struct {
@@ -32,126 +22,118 @@ func TestFence(t *testing.T) {
 	}
 }
 
-func TestMembers(t *testing.T) {
+// The rules meet crashes and each other in internal/sim. These are their edges.
+
+func anybody(protocol.NodeID) bool { return true }
+
+func view(version int32, isr ...protocol.NodeID) View {
+	return View{Self: 1, PartitionEpoch: version, Replicas: []protocol.NodeID{1, 2, 3}, ISR: isr, Min: 2}
+}
+
+func at(millis int) clock.Instant { return clock.Instant(millis) * 1_000_000 }
+
+func TestAloneInSync(t *testing.T) {
 	var l Leader
-	for _, s := range []struct {
-		what string
-		high int64
-		do   func() int64
+	l.Install(View{Self: 1, Replicas: []protocol.NodeID{1}, ISR: []protocol.NodeID{1}, Min: 1}, Marks{0, 3, 5, 7}, 0)
+	if l.High() != 5 || l.Durable(7) != 7 {
+		t.Fatal(l.High())
+	}
+	l.Install(view(1, 1), Marks{0, 7, 7, 9}, 0)
+	if l.Durable(9) != 7 || l.Enough() {
+		t.Fatalf("committed by too few: %d", l.High())
+	}
+}
+
+func TestProposedReplicasCount(t *testing.T) {
+	var l Leader
+	l.Install(view(0, 1, 2), Marks{0, 5, 10, 10}, 0)
+	l.Follows(3, 7, 0)
+	if isr, propose := l.Wish(0, anybody); propose {
+		t.Fatalf("below the start of the epoch: %v", isr)
+	}
+	l.Follows(2, 10, 0)
+	l.Acked(3, 10)
+	if isr, _ := l.Wish(0, anybody); !slices.Equal(isr, []protocol.NodeID{2, 3}) {
+		t.Fatal(isr)
+	}
+	l.Durable(20)
+	l.Leaves(3, false, 0)
+	if isr, propose := l.Wish(0, anybody); l.Acked(2, 20) != 10 || !propose || len(isr) != 1 {
+		t.Fatalf("while that may be agreed: High %d, %v", l.High(), isr)
+	}
+	if l.Install(view(1, 1, 2), Marks{0, 10, 20, 20}, 0); l.High() != 20 {
+		t.Fatalf("when it cannot be any more: %d", l.High())
+	}
+}
+
+func TestShrinkAndComeBack(t *testing.T) {
+	var l Leader
+	patience := Patience{Lag: time.Second, Absent: time.Second}
+	l.Install(view(0, 1, 2, 3), Marks{}, 0)
+	l.Follows(2, 0, 0)
+	l.Follows(3, 0, 0)
+	if !l.Review(at(100), 0, patience, anybody) {
+		t.Fatal("an idle partition is not at rest")
+	}
+	l.Durable(5) // long after
+	l.Acked(2, 5)
+	for _, step := range []struct {
+		millis int
+		out    bool
+	}{{60_000, false}, {60_900, false}, {61_100, true}} {
+		l.Review(at(step.millis), 5, patience, anybody)
+		if _, propose := l.Wish(at(step.millis), anybody); propose != step.out || l.High() != 0 {
+			t.Fatalf("%+v: %v, High %d", step, propose, l.High())
+		}
+	}
+	l.Install(view(1, 1, 2), Marks{0, 0, 5, 5}, at(61_100))
+	l.Acked(3, 5)
+	l.Review(at(61_200), 5, patience, anybody)
+	_, early := l.Wish(at(61_200), anybody)
+	if _, later := l.Wish(at(62_200), anybody); early || !later {
+		t.Fatalf("back at once: %v, after a second: %v", early, later)
+	}
+}
+
+// logOf has a digit for each record: its leader epoch. A dot is a record that is deleted, or compacted away.
+func logOf(records string, high int64) Log {
+	var epochs epoch.Cache
+	for i, r := range records {
+		if r != '.' {
+			epochs.Assign(r-'0', int64(i))
+		}
+	}
+	end, kept := int64(len(records)), strings.TrimLeft(records, ".")
+	return Log{Marks: Marks{end - int64(len(kept)), high, end, end}, Epochs: &epochs, Compacted: strings.Contains(kept, ".")}
+}
+
+func TestDivergence(t *testing.T) {
+	for _, c := range []struct {
+		what, leader, follower string
+		high                   int64
+		unclean                int32
+		kept                   string
+		verdict                Verdict
 	}{
-		{"nobody has told", 2, func() int64 { return l.Install(1, 1, []protocol.NodeID{1, 2, 3}, 2, 9) }},
-		{"one of two", 2, func() int64 { return l.Acked(2, 8) }},
-		{"the slowest", 5, func() int64 { return l.Acked(3, 5) }},
-		{"of no member", 5, func() int64 { return l.Acked(4, 1) }},
-		{"the slow one leaves", 8, func() int64 { return l.Install(1, 1, []protocol.NodeID{1, 2}, 5, 9) }},
-		{"one that joins has to tell", 8, func() int64 { return l.Install(1, 1, []protocol.NodeID{1, 2, 3}, 8, 20) }},
-		{"an old answer", 8, func() int64 { return l.Acked(3, 4) }},
-		{"both", 12, func() int64 { l.Acked(3, 30); return l.Acked(2, 12) }},
-		{"another epoch", 12, func() int64 { return l.Install(1, 2, []protocol.NodeID{1, 2, 3}, 12, 20) }},
-		{"the leader itself is slowest", 20, func() int64 { l.Acked(3, 30); return l.Acked(2, 30) }},
+		{"behind", "00112", "001", 1, 0, "001", Follow},
+		{"ahead of a leader that has not written", "001", "00111", 2, 0, "001", Follow},
+		{"in two steps (KIP-279)", "00224", "01133", 1, 0, "0", Follow},
+		{"all is deleted", "....11", "00", 2, 0, "00", Restart},
+		{"its epoch is compacted away", "00...22", "0011", 3, 0, "001", Follow},
+		{"where they part is", "00...22", "0000", 1, 0, "0", Follow},
+		{"the leader has lost records", "02", "000", 3, 0, "000", Conflict},
+		{"by an unclean election", "02", "000", 3, 2, "0", Follow},
 	} {
-		if got := s.do(); got != s.high {
-			t.Fatalf("%s: High is %d, not %d", s.what, got, s.high)
-		}
-	}
-}
-
-// node is a replica of the walk: a log is the epochs of its records.
-type node struct {
-	log     []int32
-	durable int
-	epoch   int32 // of the leader that it follows: it has cut what that one does not have
-}
-
-// cluster is one partition with an agreed leader and in-sync set.
-type cluster struct {
-	rng       *rand.Rand
-	nodes     [4]node
-	inSync    []protocol.NodeID
-	at        protocol.NodeID
-	lead      Leader
-	epoch     int32
-	start     int     // where the epoch's records begin
-	committed []int32 // what readers have seen
-}
-
-// TestWalks: what was once below High is in the log of every later leader, whoever is slow,
-// crashes, leaves and joins.
-func TestWalks(t *testing.T) {
-	most := 0
-	for seed := range uint64(300) {
-		c := &cluster{rng: rand.New(rand.NewPCG(seed, 1)), inSync: []protocol.NodeID{0, 1, 2}}
-		c.elect(t)
-		for range 600 {
-			c.step(t)
-		}
-		most = max(most, len(c.committed))
-	}
-	if most < 50 {
-		t.Fatalf("at most %d records were committed", most)
-	}
-}
-
-// elect makes a member of the in-sync set the leader of a new epoch.
-func (c *cluster) elect(t *testing.T) {
-	c.epoch++
-	c.at = c.inSync[c.rng.IntN(len(c.inSync))]
-	n := &c.nodes[c.at]
-	n.epoch, c.start = c.epoch, len(n.log)
-	c.lead = Leader{}
-	c.readable(t, c.lead.Install(c.at, c.epoch, c.inSync, 0, int64(n.durable)))
-}
-
-func (c *cluster) readable(t *testing.T, high int64) {
-	l := c.nodes[c.at].log
-	if n := min(int(high), len(c.committed)); !slices.Equal(l[:n], c.committed[:n]) {
-		t.Fatalf("epoch %d: what was committed has changed", c.epoch)
-	}
-	if int(high) > len(c.committed) {
-		c.committed = slices.Clone(l[:high])
-	}
-	if len(l) < len(c.committed) {
-		t.Fatalf("epoch %d: the leader has %d records, %d are committed", c.epoch, len(l), len(c.committed))
-	}
-}
-
-func (c *cluster) step(t *testing.T) {
-	id := protocol.NodeID(c.rng.IntN(len(c.nodes)))
-	n, leader := &c.nodes[id], &c.nodes[c.at]
-	switch k := c.rng.IntN(60); {
-	case k == 0: // it crashes; a leader is followed by another
-		n.log = n.log[:n.durable]
-		if id == c.at {
-			c.elect(t)
-		}
-	case k == 1:
-		c.elect(t)
-	case k < 4 && id != c.at && slices.Contains(c.inSync, id):
-		c.inSync = slices.DeleteFunc(slices.Clone(c.inSync), func(x protocol.NodeID) bool { return x == id })
-		c.readable(t, c.lead.Install(c.at, c.epoch, c.inSync, c.lead.high, int64(leader.durable)))
-	case k < 8 && n.epoch == c.epoch && !slices.Contains(c.inSync, id):
-		if n.durable >= max(c.start, int(c.lead.high)) {
-			c.inSync = append(slices.Clone(c.inSync), id)
-			c.readable(t, c.lead.Install(c.at, c.epoch, c.inSync, c.lead.high, int64(leader.durable)))
-		}
-	case k < 25: // flush, and tell the leader
-		n.durable = len(n.log)
-		if id == c.at {
-			c.readable(t, c.lead.Durable(int64(n.durable)))
-		} else if n.epoch == c.epoch {
-			c.readable(t, c.lead.Acked(id, int64(n.durable)))
-		}
-	case id == c.at:
-		n.log = append(n.log, c.epoch)
-	default: // fetch
-		if n.epoch != c.epoch {
-			same := 0
-			for same < min(len(n.log), len(leader.log)) && n.log[same] == leader.log[same] {
-				same++
+		leader, verdict := logOf(c.leader, int64(len(c.leader))), Diverge
+		for round := 0; verdict == Diverge && round < 5; round++ {
+			g, to := logOf(c.follower, min(c.high, int64(len(c.follower)))), int64(0)
+			g.Unclean = c.unclean
+			if verdict, to = g.Take(leader.Answer(g.Want())); verdict == Diverge {
+				c.follower = c.follower[:to]
 			}
-			n.log, n.durable, n.epoch = n.log[:same:same], min(n.durable, same), c.epoch
 		}
-		to := min(len(leader.log), len(n.log)+c.rng.IntN(5))
-		n.log = append(n.log, leader.log[len(n.log):to]...)
+		if verdict != c.verdict || c.follower != c.kept {
+			t.Errorf("%s: verdict %d with %q", c.what, verdict, c.follower)
+		}
 	}
 }

@@ -47,3 +47,25 @@ func (s *Shard) append(l *Log, v batch.View, now int64) Seq {
 // Publish says how far a log is committed. Storage never decides that: it depends on what other
 // replicas have (package replication). Neither that nor how far it is stable goes back.
 func (s *Shard) Publish(l *Log, high int64) { l.publish(high) }
+
+// SaveHigh has the journal note High. Where there are other replicas a start cannot tell it from the log, and would
+// have that of the last checkpoint. Admit made room.
+func (s *Shard) SaveHigh(l *Log) { s.note(l, journal.High, l.marks.High) }
+
+// Begin lets a log that never had a record begin at an offset: its leader has nothing older.
+func (s *Shard) Begin(l *Log, offset int64) {
+	invariant.Check(l.marks.End == 0 && len(l.segs) == 0)
+	s.note(l, journal.Begin, offset)
+	l.begin(offset)
+}
+
+func (l *Log) begin(at int64) {
+	l.marks = Marks{Start: at, LastStable: at, High: at, Durable: at, Written: at, End: at}
+}
+
+// note stages an entry that has an offset and no records.
+func (s *Shard) note(l *Log, kind journal.Kind, offset int64) Seq {
+	invariant.Check(!s.frozen(l))
+	e := journal.Entry{Kind: kind, TP: l.TP, Offset: offset, Version: uint16(l.version)}
+	return s.j.Append(&l.journal, &e, nil, l.tail.end, 0)
+}

@@ -86,6 +86,23 @@ func (l *Log) Epochs() *epoch.Cache { return &l.epochs }
 // Bytes is the size of all segments.
 func (l *Log) Bytes() int64 { return l.bytes }
 
+// BytesFrom is how many of them lie from an offset on. Within a segment that is not in memory records count as of one
+// size.
+func (l *Log) BytesFrom(offset int64) (n int64) {
+	if offset >= l.marks.End {
+		return 0
+	}
+	if abs, ok := l.tail.find(offset); ok {
+		return l.tail.end - abs
+	}
+	for _, g := range l.segs {
+		if from := max(offset, g.base); from < g.end {
+			n += int64(float64(g.size) * float64(g.end-from) / float64(g.end-g.base))
+		}
+	}
+	return n
+}
+
 // Config is the configuration in force.
 func (l *Log) Config() LogConfig { return l.cfg }
 

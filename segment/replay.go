@@ -84,6 +84,13 @@ func (r *replayer) apply(c *journal.Commit, h *journal.Entry, payload []byte) er
 	case journal.Start:
 		l.setStart(min(h.Offset, l.marks.End))
 		r.s.dropSegments(l)
+	case journal.Begin:
+		if l.marks.End != 0 || h.Offset < 0 {
+			return bad("the log has begun before")
+		}
+		l.begin(h.Offset)
+	case journal.High:
+		l.marks.High = max(l.marks.High, min(h.Offset, l.marks.End))
 	case journal.Drop: // the image decides which topics there are
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"millrace/internal/clock"
-	"millrace/internal/invariant"
 	"millrace/internal/mutant"
 	"millrace/segment/journal"
 	"millrace/segment/partdir"
@@ -150,11 +149,9 @@ func (s *Shard) SetStart(l *Log, offset int64) Seq {
 	if offset <= l.marks.Start {
 		return s.j.Durable()
 	}
-	invariant.Check(!s.frozen(l))
-	e := journal.Entry{Kind: journal.Start, TP: l.TP, Offset: offset, Version: uint16(l.version)}
 	seq := s.j.Durable()
 	if !mutant.UnloggedStart {
-		seq = s.j.Append(&l.journal, &e, nil, l.tail.end, 0)
+		seq = s.note(l, journal.Start, offset)
 	}
 	l.setStart(offset)
 	if l.startSeq == 0 {
@@ -325,6 +322,17 @@ func (s *Shard) Drop(l *Log) {
 	s.shared.countLogDir(l.root, -1)
 	s.leave(l)
 	s.retention.drops = append(s.retention.drops, l)
+}
+
+// Forget takes a log out of the shard of which nothing was ever stored. Any other one stays, if only as an empty
+// record: by its version, what journals have of it is void.
+func (s *Shard) Forget(l *Log) bool {
+	if l.marks.End > 0 || l.version > 0 || l.cutting || s.move.log == l {
+		return false
+	}
+	s.shared.countLogDir(l.root, -1)
+	s.leave(l)
+	return true
 }
 
 // leave takes a log out of the shard, with its memory. What is in flight of it ends without it.

@@ -198,6 +198,12 @@ func (s *Shard) Durable() Seq { return s.j.Durable() }
 // Staged is the last entry that there is: when it is durable, everything is.
 func (s *Shard) Staged() Seq { return s.j.Staged() }
 
+// Commits counts the group commits that were begun.
+func (s *Shard) Commits() uint64 { return s.j.Last().Sequence }
+
+// Committing says whether the disk has one of them.
+func (s *Shard) Committing() bool { return s.j.Last().Flying }
+
 // Advanced are the logs whose Durable moved since the last call; valid until the next.
 func (s *Shard) Advanced() []*Log {
 	clear(s.told)

@@ -32,7 +32,11 @@ var errThere = errors.New("")
 // cut makes the log end at to. Of a batch that holds the offset nothing stays.
 func (x *shortening) cut(to int64) error {
 	r := x.rec
-	if to >= r.End {
+	if to == Nothing {
+		r.Start, r.High, r.End, r.Segments, r.Tail, r.Pending = 0, 0, 0, nil, nil, nil
+		r.Producers, r.Epochs = new(producer.State).Encode(nil), new(epoch.Cache).Encode(nil)
+	}
+	if to >= r.End || to == Nothing {
 		return nil
 	}
 	n, from := len(r.Segments), int64(0) // segment and position of the first batch that goes

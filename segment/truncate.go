@@ -62,11 +62,14 @@ func (t *truncations) busy() bool {
 	return t.at > 0 || len(t.taken) > 0 && !t.writing || len(t.written) > 0 && !t.hungry
 }
 
+// Nothing is what Truncate leaves of a log that is to be as a new one: empty, at offset 0.
+const Nothing = -1
+
 // Truncate cuts the log back to offset to, which is not below its start, or to the beginning of
 // the batch that holds it. The log is Frozen until that is durable; then Advanced has it. False:
 // it is on its way to another core, which has to do it.
 func (s *Shard) Truncate(l *Log, to int64) bool {
-	invariant.Check(l.host == s && !l.dropped && !l.cutting && to >= l.marks.Start)
+	invariant.Check(l.host == s && !l.dropped && !l.cutting && (to >= l.marks.Start || to == Nothing))
 	if s.move.log == l {
 		if s.move.stage == MoveWriting || s.move.stage == MoveDone {
 			return false
@@ -108,7 +111,7 @@ func (s *Shard) takeSettled() {
 		c := t.settling[t.at]
 		l := c.log
 		over := l.left() || s.draining
-		if !over && !s.settled(l, c.last) {
+		if !over && (!s.settled(l, c.last) || c.to == Nothing && !s.unused(l)) { // old names will be used again
 			t.at++
 			continue
 		}

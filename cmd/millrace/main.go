@@ -18,7 +18,7 @@ func main() {
 
 func root() *cobra.Command {
 	cmd := cli.Noun("millrace", "A log engine that speaks Kafka's protocol", cli.Commands()...)
-	cmd.AddCommand(serveCommand(), dump.Command(), importCommand(), doctor.Command())
+	cmd.AddCommand(serveCommand(), dump.Command(), importCommand(), recoverCommand(), doctor.Command())
 	cli.AddVersion(cmd)
 	return cmd
 }

@@ -35,6 +35,9 @@ func (o *options) warn(log *slog.Logger, said remarks) {
 // allowed, gives them back for warnings.
 func (s settings) promises(insecure bool) ([]configdef.Promise, error) {
 	list := configdef.Promises(s.split())
+	if s.text(setPeers, "") == "" {
+		list = append(list, configdef.Replicas(s.split())...)
+	}
 	if s.text(setDurability, "") == "write" {
 		list = append(list, configdef.Flushes(s.split())...)
 	}

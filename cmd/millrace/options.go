@@ -18,6 +18,7 @@ import (
 // options are the settings, checked and typed.
 type options struct {
 	engine engine.Config
+	peers  peers
 	admin  string              // HOST:PORT, "" for none
 	series int                 // metrics.max.series
 	idle   []string            // what was accepted without effect
@@ -52,6 +53,7 @@ func (s settings) options() (*options, error) {
 		func() error { return s.groups(&c.Groups) },
 		func() error { return number(s, setSeries, &o.series, 1, 1_000_000) },
 		func() error { return s.listen(o, insecure) },
+		func() error { return s.peers(o, insecure) },
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {

@@ -18,18 +18,17 @@ import (
 	"millrace/internal/admin"
 	"millrace/internal/cli"
 	"millrace/internal/vfs"
-	"millrace/raftmeta"
-	"millrace/raftmeta/hraft"
 	"millrace/segment"
 )
 
 // runner starts a broker, waits for a reason to end, and ends it.
 type runner struct {
 	*options
-	flags *serveFlags
-	out   io.Writer
-	log   *slog.Logger
-	began time.Time
+	flags  *serveFlags
+	out    io.Writer
+	log    *slog.Logger
+	began  time.Time
+	failed chan error // the metadata log, of a broker that may still wait for its peers
 }
 
 // wishes are the signals that ask for an end. SIGHUP is one of them, so that a terminal that
@@ -91,6 +90,7 @@ func (r *runner) start(signals <-chan os.Signal) (*engine.Broker, error) {
 		err error
 	}
 	done := make(chan started, 1)
+	r.failed = make(chan error, 1)
 	go func() {
 		b, err := engine.Start(r.engine, r.openQuorum)
 		done <- started{b, err}
@@ -101,6 +101,8 @@ func (r *runner) start(signals <-chan os.Signal) (*engine.Broker, error) {
 			return nil, r.explain(s.err)
 		}
 		return s.b, nil
+	case err := <-r.failed:
+		return nil, diskFailure(err)
 	case sig := <-signals:
 		r.log.Info("stopped while starting: no client had been served", "signal", sig.String())
 		return nil, nil
@@ -124,18 +126,6 @@ func (r *runner) startAdmin(src *source) (*admin.Server, error) {
 		return nil, cli.Failed("%w", err)
 	}
 	return web, nil
-}
-
-func (r *runner) openQuorum(
-	dir string, onImage func(*raftmeta.Image), onFatal func(error),
-) (raftmeta.Quorum, error) {
-	q, err := hraft.Open(hraft.Options{
-		Dir: dir, Node: r.engine.NodeID, OnImage: onImage, OnFatal: onFatal, Log: r.log,
-	})
-	if err != nil {
-		return nil, err
-	}
-	return q, nil
 }
 
 // ready prints the one line that says that clients are served.
@@ -207,6 +197,9 @@ func meantAgain(first time.Time, signals <-chan os.Signal) os.Signal {
 // diskFailure is the end that a failed write or flush leads to. Nothing is flushed or
 // retried: a second try may succeed although the first one's bytes are gone.
 func diskFailure(err error) error {
+	if errors.Is(err, engine.ErrReplaced) {
+		return cli.Failed("%w", err)
+	}
 	return &cli.Error{Code: cli.ExitDisk, Err: fmt.Errorf(
 		"the disk failed, no acknowledgement was given since: %w\n"+
 			"What was acknowledged had been written before. Check the disk; the next start recovers from the journal",

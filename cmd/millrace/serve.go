@@ -19,6 +19,8 @@ type serveFlags struct {
 	listen     []string
 	advertise  []string
 	admin      string
+	peers      string
+	peerListen string
 	cores      int
 	io         string
 	durability string
@@ -42,6 +44,7 @@ func serveCommand() *cobra.Command {
 			"properties; docs/OPERATIONS.md lists the ones that are this program's own.",
 		Example: "  millrace serve\n" +
 			"  millrace serve --data /var/lib/millrace --set num.partitions=3\n" +
+			"  millrace serve --node-id 1 --peers a:9095,b:9095,c:9095 --config server.properties\n" +
 			"  millrace serve --listen INSIDE://0.0.0.0:9092 --listen OUTSIDE://0.0.0.0:19092 \\\n" +
 			"      --advertise INSIDE://broker:9092 --advertise OUTSIDE://localhost:19092 --set allow.insecure=true",
 	}
@@ -54,6 +57,8 @@ func serveCommand() *cobra.Command {
 		"what clients are told, HOST:PORT or NAME://HOST:PORT (advertised.listeners;\n"+
 			"repeatable; default: the address that the client came to)")
 	fl.StringVar(&f.admin, "admin", defaultAdmin, "HOST:PORT of the admin HTTP server, or none")
+	fl.StringVar(&f.peers, "peers", "", "found or join a cluster: its peer ports, [ID@]HOST:PORT with commas between")
+	fl.StringVar(&f.peerListen, "peer-listen", "", "HOST:PORT of this broker's peer port (default: its own of --peers)")
 	fl.IntVar(&f.cores, "cores", defaultCores(), "threads that serve")
 	fl.StringVar(&f.io, "io", "auto", "auto, uring or epoll")
 	fl.StringVar(&f.durability, "durability", "fsync",
@@ -126,13 +131,15 @@ type named struct{ name, value string }
 
 func (f *serveFlags) flagged() map[string]named {
 	return map[string]named{
-		"node-id":    {"node.id", strconv.Itoa(int(f.nodeID))},
-		"data":       {"log.dirs", f.data},
-		"listen":     {setListeners, strings.Join(f.listen, ",")},
-		"advertise":  {setAdvertise, strings.Join(f.advertise, ",")},
-		"admin":      {setAdmin, f.admin},
-		"cores":      {setCores, strconv.Itoa(f.cores)},
-		"io":         {setIO, f.io},
-		"durability": {setDurability, f.durability},
+		"node-id":     {"node.id", strconv.Itoa(int(f.nodeID))},
+		"data":        {"log.dirs", f.data},
+		"listen":      {setListeners, strings.Join(f.listen, ",")},
+		"advertise":   {setAdvertise, strings.Join(f.advertise, ",")},
+		"admin":       {setAdmin, f.admin},
+		"peers":       {setPeers, f.peers},
+		"peer-listen": {setPeerBind, f.peerListen},
+		"cores":       {setCores, strconv.Itoa(f.cores)},
+		"io":          {setIO, f.io},
+		"durability":  {setDurability, f.durability},
 	}
 }

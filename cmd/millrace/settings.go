@@ -37,12 +37,17 @@ const (
 	setGroups     = "group.memory.bytes"       // what consumer groups may hold of the heap, all cores
 	setSeries     = admin.SeriesSetting        // metrics of each kind of which there may be any number
 	setStall      = "request.stall.ms"         // for so long a large request need not come on
+	setPeers      = "peers"                    // the peer ports of a cluster
+	setPeerBind   = "peer.listener"            // this broker's
+	setPeerSelf   = "peer.advertised"          // and where others reach it
+	setSecret     = "peer.secret.file"         // that all brokers of the cluster have
 )
 
 var own = map[string]bool{
 	setAdmin: true, setInsecure: true, setPlaintext: true, setCluster: true, setCache: true, setCores: true,
 	setDurability: true, setIO: true, setJournal: true, setJournalDir: true, setJournals: true, setMemory: true,
 	setGroups: true, setSeries: true, setStall: true,
+	setPeers: true, setPeerBind: true, setPeerSelf: true, setSecret: true,
 }
 
 // prefixed is the second spelling of the own names, for files that keep vendors apart.

@@ -19,7 +19,7 @@ type source struct {
 }
 
 var (
-	errStarting = errors.New("starting: recovering the data directory")
+	errStarting = errors.New("starting: recovering the data directory, or waiting for peers")
 	errStopping = errors.New("stopping")
 )
 

@@ -60,7 +60,7 @@ func (k *Cluster) ListOffsets(rq *request.Request, req *kmsg.ListOffsetsRequest)
 				rp.ErrorCode = int16(protocol.UnknownTopicOrPartition)
 			default:
 				all = append(all, on(top, p.Partition, &rp.ErrorCode, func(part Partition, ok func()) {
-					listOffset(part, p, req.IsolationLevel == 1, rp, ok)
+					listOffset(part, p, req, rp, ok)
 				}))
 			}
 		}
@@ -88,9 +88,15 @@ func duplicates(req *kmsg.ListOffsetsRequest) map[namedPartition]int {
 }
 
 // listOffset answers one partition; ok is called when rp is filled.
-func listOffset(part Partition, want *kmsg.ListOffsetsRequestTopicPartition, committed bool,
+func listOffset(part Partition, want *kmsg.ListOffsetsRequestTopicPartition, req *kmsg.ListOffsetsRequest,
 	rp *kmsg.ListOffsetsResponseTopicPartition, ok func()) {
 	code := cmp.Or(replication.Fence(want.CurrentLeaderEpoch, part.Epoch()), part.Fault())
+	if want.Timestamp != tsEarliest && want.Timestamp != tsEarliestLocal {
+		code = cmp.Or(code, part.Latest())
+	}
+	if code == protocol.OffsetNotAvailable && req.Version < 5 {
+		code = protocol.LeaderNotAvailable
+	}
 	if code != protocol.None {
 		rp.ErrorCode = int16(code)
 		ok()
@@ -98,7 +104,7 @@ func listOffset(part Partition, want *kmsg.ListOffsetsRequestTopicPartition, com
 	}
 	m := part.Log().Marks()
 	limit := m.High
-	if committed {
+	if req.IsolationLevel == 1 {
 		limit = m.LastStable
 	}
 	switch want.Timestamp {

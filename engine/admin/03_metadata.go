@@ -71,13 +71,13 @@ func (k *Cluster) answerMetadata(rq *request.Request, req *kmsg.MetadataRequest,
 	img := k.core.Image()
 	all := req.Topics == nil && rq.Version >= 1 || rq.Version == 0 && len(req.Topics) == 0
 	resp := kmsg.NewPtrMetadataResponse()
-	for _, n := range k.nodes(rq, img) {
+	for _, n := range k.nodes(rq, false) {
 		b := kmsg.NewMetadataResponseBroker()
-		b.NodeID, b.Host, b.Port, b.Rack = n.id, n.host, n.port, n.rack
+		b.NodeID, b.Host, b.Port, b.Rack = n.ID, n.Host, n.Port, Nullable(n.Rack)
 		resp.Brokers = append(resp.Brokers, b)
 	}
 	cluster := img.ClusterID()
-	resp.ClusterID, resp.ControllerID = &cluster, k.Node
+	resp.ClusterID, resp.ControllerID = &cluster, k.core.Controller()
 	resp.AuthorizedOperations = noOperations
 	if req.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = clusterOperations
@@ -197,7 +197,7 @@ func (a *metadataAsk) topic(t *raftmeta.Topic) kmsg.MetadataResponseTopic {
 		p, rp := &t.Partitions[i], &rt.Partitions[i]
 		rp.Default()
 		rp.Partition, rp.Leader, rp.LeaderEpoch = int32(i), p.Leader, p.LeaderEpoch
-		rp.Replicas, rp.ISR = p.Replicas, p.ISR
+		rp.Replicas, rp.ISR, rp.OfflineReplicas = p.Replicas, p.ISR, offline(a.img, p)
 		if p.Leader < 0 {
 			rp.ErrorCode = int16(protocol.LeaderNotAvailable)
 		}

@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/request"
@@ -25,6 +27,34 @@ func Features() []raftmeta.Feature {
 		{Name: "group.version", Level: 1}, {Name: "kraft.version", Level: 1}, {Name: "metadata.version", Level: 30},
 		{Name: "share.version", Level: 1}, {Name: "streams.version", Level: 1}, {Name: "transaction.version", Level: 2},
 	}
+}
+
+// rules is the newest level of raftmeta.Rules.
+const rules = 1
+
+// ClusterFeatures are those of brokers that have peers.
+func ClusterFeatures() []raftmeta.Feature {
+	return append(Features(), raftmeta.Feature{Name: raftmeta.Rules, Level: rules},
+		raftmeta.Feature{Name: eligibleLeaders, Level: 1})
+}
+
+const eligibleLeaders = "eligible.leader.replicas.version"
+
+// supported is what a broker with peers, or without, could finalize.
+func supported(clustered bool) []kmsg.ApiVersionsResponseSupportedFeature {
+	if !clustered {
+		return supportedFeatures
+	}
+	return slices.Concat(supportedFeatures, []kmsg.ApiVersionsResponseSupportedFeature{
+		{Name: eligibleLeaders, MaxVersion: 1}, {Name: raftmeta.Rules, MaxVersion: rules}})
+}
+
+// Supports is what a broker tells its cluster of that.
+func Supports() (list []raftmeta.FeatureRange) {
+	for _, f := range supported(true) {
+		list = append(list, raftmeta.FeatureRange{Name: f.Name, Min: f.MinVersion, Max: f.MaxVersion})
+	}
+	return list
 }
 
 // ApiVersions says which requests are answered, in which versions.
@@ -69,7 +99,7 @@ func addFeatures(resp *kmsg.ApiVersionsResponse, version int16, img *raftmeta.Im
 	if version < 3 {
 		return
 	}
-	for _, f := range supportedFeatures {
+	for _, f := range supported(img.Clustered()) {
 		if f.MinVersion > 0 || version >= 4 { // clients of version 3 cannot read a 0 here
 			resp.SupportedFeatures = append(resp.SupportedFeatures, f)
 		}

@@ -77,7 +77,8 @@ func (k *Cluster) wantedTopic(t *kmsg.CreateTopicsRequestTopic, again bool) (
 	probe := raftmeta.CreateTopics{Topics: []raftmeta.NewTopic{
 		{ID: id, Name: t.Topic, Replicas: [][]protocol.NodeID{{k.Node}}},
 	}}
-	if it := raftmeta.Check(img, probe).Items[0]; it.Code != protocol.None {
+	if it := raftmeta.Check(img, probe).Items[0]; it.Code != protocol.None &&
+		it.Code != protocol.InvalidReplicaAssignment { // this broker may be on its way out
 		return raftmeta.NewTopic{}, it
 	}
 	wanted := make([]configdef.Wanted, 0, len(t.Configs))

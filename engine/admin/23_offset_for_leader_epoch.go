@@ -32,23 +32,11 @@ func (k *Cluster) OffsetForLeaderEpoch(rq *request.Request, req *kmsg.OffsetForL
 			all = append(all, on(top, p.Partition, &rp.ErrorCode, func(part Partition, ok func()) {
 				code := cmp.Or(replication.Fence(p.CurrentLeaderEpoch, part.Epoch()), part.Fault())
 				if rp.ErrorCode = int16(code); code == protocol.None {
-					rp.LeaderEpoch, rp.EndOffset = endOf(part, p.LeaderEpoch)
+					rp.LeaderEpoch, rp.EndOffset = part.EndOf(p.LeaderEpoch)
 				}
 				ok()
 			}))
 		}
 	}
 	k.core.OnPartitions(all, func() { rq.Answer(resp) })
-}
-
-// endOf is the greatest epoch up to the one asked for, and where it ended; −1 and −1
-// when there is none. The current epoch ends at High: records above it may yet be
-// lost in a crash, and nobody has seen them (I3).
-func endOf(p Partition, epoch int32) (int32, int64) {
-	high := p.Log().Marks().High
-	if epoch == p.Epoch() {
-		return epoch, high
-	}
-	found, end := p.Log().Epochs().EndOffset(epoch, high)
-	return found, min(end, high)
 }

@@ -7,6 +7,7 @@ import (
 
 	"millrace/engine/request"
 	"millrace/protocol"
+	"millrace/protocol/hot"
 	"millrace/raftmeta"
 )
 
@@ -34,51 +35,34 @@ func (k *Cluster) DescribeCluster(rq *request.Request, req *kmsg.DescribeCluster
 		return
 	}
 	img := k.core.Image()
-	resp.ClusterID, resp.ControllerID = img.ClusterID(), k.Node
+	resp.ClusterID, resp.ControllerID = img.ClusterID(), k.core.Controller()
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations
 	}
-	for _, n := range k.nodes(rq, img) {
-		if n.fenced && !req.IncludeFencedBrokers {
-			continue
-		}
+	for _, n := range k.nodes(rq, req.IncludeFencedBrokers) {
 		b := kmsg.NewDescribeClusterResponseBroker()
-		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced = n.id, n.host, n.port, n.rack, n.fenced
+		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced = n.ID, n.Host, n.Port, Nullable(n.Rack), img.Broker(n.ID).Fenced
 		resp.Brokers = append(resp.Brokers, b)
 	}
 	rq.Answer(resp)
 }
 
-// node is a broker as one client is told of it: by the listener it came in on.
-type node struct {
-	id     protocol.NodeID
-	host   string
-	port   int32
-	rack   *string
-	fenced bool
+// nodes lists the registered brokers that have the client's listener. Who answers is among them: some clients do not
+// get over an empty list.
+func (k *Cluster) nodes(rq *request.Request, fenced bool) (list []hot.Endpoint) {
+	for _, b := range k.core.Image().Brokers() {
+		if e, ok := k.Endpoint(rq.Session, b.ID); ok && (fenced || !b.Fenced || b.ID == k.Node) {
+			list = append(list, e)
+		}
+	}
+	return list
 }
 
-// nodes lists the registered brokers that have the client's listener.
-func (k *Cluster) nodes(rq *request.Request, img *raftmeta.Image) []node {
-	var list []node
-	listener := k.Endpoints[rq.Listener].Listener
-	for i := range img.Brokers() {
-		b := &img.Brokers()[i]
-		n := node{id: b.ID, fenced: b.Fenced}
-		if b.Rack != "" {
-			n.rack = &b.Rack
-		}
-		if b.ID == k.Node {
-			n.host, n.port = k.Advertised(rq.Session)
-			list = append(list, n)
-			continue
-		}
-		for _, e := range b.Endpoints {
-			if e.Listener == listener {
-				n.host, n.port = e.Host, e.Port
-				list = append(list, n)
-				break
-			}
+// offline are the replicas of a partition whose brokers are fenced, or gone.
+func offline(img *raftmeta.Image, p *raftmeta.Partition) (list []protocol.NodeID) {
+	for _, id := range p.Replicas {
+		if b := img.Broker(id); b == nil || b.Fenced {
+			list = append(list, id)
 		}
 	}
 	return list

@@ -90,7 +90,7 @@ func fillPage(resp *kmsg.DescribeTopicPartitionsResponse, img *raftmeta.Image, n
 		first := min(int(from), len(t.Partitions))
 		last := min(first+left, len(t.Partitions))
 		for i := first; i < last; i++ {
-			rt.Partitions = append(rt.Partitions, describedPartition(t, i))
+			rt.Partitions = append(rt.Partitions, describedPartition(img, t, i))
 		}
 		resp.Topics = append(resp.Topics, rt)
 		left -= last - first
@@ -108,16 +108,15 @@ func cursorAt(topic string, partition int32) *kmsg.DescribeTopicPartitionsRespon
 	return &cur
 }
 
-func describedPartition(t *raftmeta.Topic, i int) kmsg.DescribeTopicPartitionsResponseTopicPartition {
+func describedPartition(
+	img *raftmeta.Image, t *raftmeta.Topic, i int,
+) kmsg.DescribeTopicPartitionsResponseTopicPartition {
 	p := &t.Partitions[i]
 	rp := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
 	rp.Partition, rp.LeaderID, rp.LeaderEpoch = int32(i), p.Leader, p.LeaderEpoch
-	rp.Replicas, rp.ISR = p.Replicas, p.ISR
+	rp.Replicas, rp.ISR, rp.OfflineReplicas = p.Replicas, p.ISR, offline(img, p)
 	rp.EligibleLeaderReplicas, rp.LastKnownELR = []int32{}, []int32{}
 	rp.EligibleLeaderReplicas = append(rp.EligibleLeaderReplicas, p.ELR...)
 	rp.LastKnownELR = append(rp.LastKnownELR, p.LastKnownELR...)
-	if p.Leader < 0 {
-		rp.ErrorCode = int16(protocol.LeaderNotAvailable)
-	}
 	return rp
 }

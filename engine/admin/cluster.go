@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"iter"
 	"log/slog"
 	"math/rand/v2"
@@ -13,6 +15,7 @@ import (
 	"millrace/internal/logbuf"
 	"millrace/internal/vfs"
 	"millrace/protocol"
+	"millrace/protocol/hot"
 	"millrace/raftmeta"
 	"millrace/raftmeta/configdef"
 )
@@ -29,7 +32,9 @@ type InternalTopic struct {
 	Partitions   int32
 	SegmentBytes int64
 	Compression  string
-	Whole        bool // all records count, not the last ones alone: nobody may compact it
+	Replicas     int64 // as far as the cluster has brokers
+	MinInSync    int64 // 0: the default
+	Whole        bool  // all records count, not the last ones alone: nobody may compact it
 }
 
 // Core is what the answers need of the core that gives them.
@@ -44,6 +49,11 @@ type Core interface {
 	OnPartitions(list []PartitionWork, done func())
 	// SetLogLevel is for the whole program.
 	SetLogLevel(level slog.Level)
+	// Controller is the broker that clients are told to send changes to.
+	Controller() protocol.NodeID
+	// Members and SetVoter are those of raftmeta.Peers.
+	Members(then func(raftmeta.Members, error))
+	SetVoter(node protocol.NodeID, directory [16]byte, votes bool, then func(raftmeta.Item))
 }
 
 // Options is what a Cluster is made with. Names in comments are those of server properties.
@@ -59,6 +69,7 @@ type Options struct {
 	AutoCreate bool     // auto.create.topics.enable
 	MayDelete  bool     // delete.topic.enable
 	Partitions int32    // num.partitions
+	Size       int      // brokers that the cluster was started with, 0: there are no peers
 	Internal   map[string]InternalTopic
 }
 
@@ -76,13 +87,21 @@ func New(core Core, o Options) *Cluster {
 	return &Cluster{core: core, Options: o}
 }
 
-// Advertised is the address that a client is told, by the listener it came in on.
-func (k *Cluster) Advertised(s *conn.Session) (host string, port int32) {
-	e := &k.Endpoints[s.Listener]
-	if e.Host != "" {
-		return e.Host, e.Port
+// Endpoint is where a client finds a broker, by the listener that it came in on. False: nowhere.
+func (k *Cluster) Endpoint(s *conn.Session, id protocol.NodeID) (hot.Endpoint, bool) {
+	b, own := k.core.Image().Broker(id), &k.Endpoints[s.Listener]
+	if b == nil {
+		return hot.Endpoint{}, false
 	}
-	return s.Local, e.Port
+	if id == k.Node {
+		return hot.Endpoint{ID: id, Host: cmp.Or(own.Host, s.Local), Port: own.Port, Rack: b.Rack}, true
+	}
+	for _, e := range b.Endpoints {
+		if e.Listener == own.Listener {
+			return hot.Endpoint{ID: id, Host: e.Host, Port: e.Port, Rack: b.Rack}, true
+		}
+	}
+	return hot.Endpoint{}, false
 }
 
 // Defaults are num.partitions and default.replication.factor.
@@ -102,6 +121,15 @@ func (k *Cluster) FirstUse(name string) (raftmeta.NewTopic, raftmeta.Item) {
 			{Name: "cleanup.policy", Value: "compact"},
 			{Name: "compression.type", Value: t.Compression},
 			{Name: "segment.bytes", Value: strconv.FormatInt(t.SegmentBytes, 10)},
+		}
+		// It must not be born with fewer replicas because one broker was the first to come.
+		brokers := len(k.core.Image().Brokers())
+		if s.Replication = int16(max(min(t.Replicas, int64(max(k.Size, brokers))), 1)); int(s.Replication) > brokers {
+			return raftmeta.NewTopic{}, raftmeta.Item{Code: protocol.LeaderNotAvailable,
+				Message: fmt.Sprintf("%d brokers of %d have registered.", brokers, s.Replication)}
+		}
+		if t.MinInSync > 0 && s.Replication > 1 {
+			s.Configs = append(s.Configs, raftmeta.Config{Name: raftmeta.MinInSync, Value: fmt.Sprint(t.MinInSync)})
 		}
 		if t.Whole {
 			s.Configs[0].Value = "delete"
@@ -181,11 +209,19 @@ func once[T any, K comparable](list []T, name func(*T) K) iter.Seq2[*T, bool] {
 
 // errorOf is an item as answers carry it: no text is null.
 func errorOf(it raftmeta.Item) (code int16, message *string) {
-	if it.Message != "" {
-		message = &it.Message
-	}
-	return int16(it.Code), message
+	return int16(it.Code), Nullable(it.Message)
 }
+
+// Nullable is null for no text.
+func Nullable(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return &s
+}
+
+// Alone refuses what only a cluster can do.
+var Alone = raftmeta.Item{Code: protocol.InvalidRequest, Message: "This broker has no peers: it is the whole cluster."}
 
 // noOperations is what authorized-operations fields hold when they were not asked for.
 const noOperations = -1 << 31

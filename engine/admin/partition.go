@@ -12,6 +12,10 @@ type Partition interface {
 	Epoch() int32
 	// Fault is why nothing of it is served.
 	Fault() protocol.Code
+	// Latest is why its High may be lower than one that a client was told before (KIP-207).
+	Latest() protocol.Code
+	// EndOf is the greatest leader epoch up to one, and where it ended; −1 and −1 when there is none.
+	EndOf(epoch int32) (int32, int64)
 	// Find searches for the first record from a time on, or for the one with the greatest: MaxTime.
 	Find(time int64, then func(r segment.Result))
 	// DeleteBefore deletes the records before an offset; then runs when they cannot come back.

@@ -171,3 +171,6 @@ func (s *Set) reap(cn *Conn) {
 func (s *Set) close(fd int32) { s.op(netio.Op{Kind: netio.OpClose, Fd: fd, Tag: tagNobody}) }
 
 func (s *Set) op(op netio.Op) { *s.core.Ops = append(*s.core.Ops, op) }
+
+// Session is who is at the other end.
+func (cn *Conn) Session() *Session { return cn.session }

@@ -3,8 +3,10 @@ package coord
 import (
 	"errors"
 	"io/fs"
+	"time"
 
 	"millrace/internal/clock"
+	"millrace/internal/mutant"
 	"millrace/protocol"
 )
 
@@ -14,6 +16,8 @@ import (
 const (
 	// savedPiece is how much of a snapshot is taken in one turn.
 	savedPiece = 256 << 10
+	// awaitMost is the longest pause between two looks at a log that is not committed.
+	awaitMost = 100 * time.Millisecond
 	// readAgain is the pause before bytes are read once more that could not be.
 	readAgain = clock.Instant(1_000_000_000)
 )
@@ -26,7 +30,18 @@ func (r *Runtime) Own(topic protocol.TopicID, partition, count int32, log Log) {
 	p := &part{index: partition, topic: topic, log: log}
 	r.parts[partition] = p
 	r.machine.Loading(partition, count)
-	r.readSnapshot(p)
+	r.awaitCommitted(p, log.Marks().End, time.Millisecond)
+}
+
+// awaitCommitted begins the load when all that earlier leaders have left is committed: they may have answered for it.
+func (r *Runtime) awaitCommitted(p *part, end int64, pause time.Duration) {
+	switch {
+	case p.left:
+	case p.log.Marks().High >= end || mutant.OpenEarly:
+		r.readSnapshot(p)
+	default:
+		r.core.After(r.core.Now().Mono.Add(pause), func() { r.awaitCommitted(p, end, min(2*pause, awaitMost)) })
+	}
 }
 
 // Pause stops what the runtime does with a partition's log and snapshot, until Leave or Resume:

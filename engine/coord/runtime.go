@@ -41,6 +41,7 @@ type Marks struct {
 	Cleaned    int64 // tombstones below it may have been compacted away
 	LastStable int64 // no transaction is open below it
 	High       int64 // the end of what is committed
+	End        int64 // and of what may come to be
 }
 
 // Options of a Runtime.

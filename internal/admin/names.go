@@ -32,25 +32,5 @@ func (e *emitter) kafka(s *status.Snapshot) {
 	e.counter(kafkaTopic+"failedproducerequests_total", helpKafka, float64(failedProduce))
 	e.counter(kafkaTopic+"failedfetchrequests_total", helpKafka, float64(failedFetch))
 
-	under, leads := 0, 0
-	for i := range s.Partitions {
-		p := &s.Partitions[i]
-		if p.InSync < p.Replicas {
-			under++
-		}
-		if p.Leader == s.Broker.NodeID {
-			leads++
-		}
-	}
-	e.gauge(kafkaReplicas+"underreplicatedpartitions", helpKafka, float64(under))
-	e.gauge(kafkaReplicas+"partitioncount", helpKafka, float64(len(s.Partitions)))
-	e.gauge(kafkaReplicas+"leadercount", helpKafka, float64(leads))
-	active := 0.0
-	if s.Broker.Controller {
-		active = 1
-	}
-	e.gauge(kafkaController+"activecontrollercount", helpKafka, active)
-	e.gauge(kafkaController+"offlinepartitionscount", helpKafka, float64(s.Broker.OfflineLogs))
-	e.gauge(kafkaController+"globaltopiccount", helpKafka, float64(s.Broker.Topics))
-	e.gauge(kafkaController+"globalpartitioncount", helpKafka, float64(len(s.Partitions)))
+	e.cluster(s)
 }

@@ -111,3 +111,39 @@ const (
 	// ForgetDecided: a coordinator that starts leaves transactions as they are whose end was decided.
 	ForgetDecided = false
 )
+
+// Of a cluster.
+const (
+	// SameEpochRestart: a leader that starts again goes on under its leader epoch.
+	SameEpochRestart = false
+	// LossyEligible: a broker that may have lost records stays an eligible leader.
+	LossyEligible = false
+	// NoBrokerEpoch: a replica joins the in-sync set for what an earlier start of it had.
+	NoBrokerEpoch = false
+	// CutToHigh: a follower cuts its log to its own high watermark before it asks.
+	CutToHigh = false
+	// AnyEpoch: a leader serves followers that believe in another leader epoch.
+	AnyEpoch = false
+	// AddingUncounted: the high watermark does not wait for a replica that is being added.
+	AddingUncounted = false
+	// RemovalEarly: nor for one whose removal has only been asked for.
+	RemovalEarly = false
+	// ExpandEarly: a replica joins the in-sync set below the start of the leader epoch.
+	ExpandEarly = false
+	// HighBelowMin: the high watermark moves with fewer in sync than min.insync.replicas.
+	HighBelowMin = false
+	// AckStaged: a follower acknowledges what it has only staged.
+	AckStaged = false
+	// AckRefused: a follower does not say that it has stopped taking a partition.
+	AckRefused = false
+	// HighBeforeCut: a follower takes the leader's high watermark before it has cut.
+	HighBeforeCut = false
+	// NeverDiverge: a leader compares offsets and no epochs.
+	NeverDiverge = false
+	// OldGeneration: a follower takes the answer to an earlier question for that to its last.
+	OldGeneration = false
+	// OpenEarly: a coordinator opens before all of its log is committed.
+	OpenEarly = false
+	// NoLease: a leader that the controller does not answer goes on with acks=1.
+	NoLease = false
+)

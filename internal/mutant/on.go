@@ -17,6 +17,12 @@ var (
 	DecideEarly, CompleteEarly, ForgetDecided              bool
 	EnlistEarly, SaveAborted, AssignEarly                  bool
 	SkipGuard, MarkerEarly, AckBeforeState                 bool
+	SameEpochRestart, LossyEligible, NoBrokerEpoch         bool
+	CutToHigh, AnyEpoch, AddingUncounted                   bool
+	RemovalEarly, ExpandEarly, HighBelowMin                bool
+	AckStaged, AckRefused, HighBeforeCut                   bool
+	NeverDiverge, OldGeneration, OpenEarly                 bool
+	NoLease                                                bool
 )
 
 // Mutant is one wrong variant.
@@ -45,6 +51,12 @@ var All = []Mutant{
 	{"complete-early", &CompleteEarly}, {"forget-decided", &ForgetDecided},
 	{"save-aborted", &SaveAborted}, {"assign-early", &AssignEarly},
 	{"skip-guard", &SkipGuard}, {"marker-before-prepare", &MarkerEarly}, {"ack-before-state", &AckBeforeState},
+	{"same-epoch-restart", &SameEpochRestart}, {"lossy-eligible", &LossyEligible}, {"no-broker-epoch", &NoBrokerEpoch},
+	{"cut-to-high", &CutToHigh}, {"any-epoch", &AnyEpoch}, {"adding-uncounted", &AddingUncounted},
+	{"removal-early", &RemovalEarly}, {"expand-early", &ExpandEarly}, {"high-below-min", &HighBelowMin},
+	{"ack-staged", &AckStaged}, {"ack-refused", &AckRefused}, {"high-before-cut", &HighBeforeCut},
+	{"never-diverge", &NeverDiverge}, {"old-generation", &OldGeneration}, {"open-early", &OpenEarly},
+	{"no-lease", &NoLease},
 }
 
 // Use switches m on, and all others off.

@@ -104,6 +104,13 @@ func (n *Net) Dial(fd int32) *Conn {
 	return c
 }
 
+// Pair makes a socket that is connected already, and gives its other end.
+func (n *Net) Pair() *Conn {
+	s := n.open()
+	s.conn, s.room = &Conn{net: n, s: s, fd: s.fd}, pipeSize
+	return s.conn
+}
+
 func (n *Net) acceptNext(l *socket) {
 	for l.accept != nil && len(l.queue) > 0 {
 		c := l.queue[0]

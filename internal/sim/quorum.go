@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	"millrace/engine"
 	"millrace/raftmeta"
 )
 
@@ -15,8 +16,8 @@ type quorum struct {
 	closed  bool
 }
 
-func (q *quorum) open(_ string, onImage func(*raftmeta.Image), _ func(error)) (raftmeta.Quorum, error) {
-	q.onImage = onImage
+func (q *quorum) open(o engine.QuorumOptions) (raftmeta.Quorum, error) {
+	q.onImage = o.OnImage
 	return q, nil
 }
 

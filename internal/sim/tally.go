@@ -100,6 +100,18 @@ const (
 	Stalls
 	Lent // sends that kept their memory beyond their result
 
+	// Of a cluster.
+	Elected
+	Eligible
+	Unclean
+	Reassigned
+	Undecided
+	Leaderless
+	Partitioned
+	Paused
+	Emptied
+	Squeezed
+
 	numCounters
 )
 
@@ -133,6 +145,9 @@ var counterNames = [numCounters]string{
 	"lying sync: harmless",
 	"clock jumps", "connections cut", "half-open peers", "slow readers",
 	"sends without a copy",
+
+	"leaders changed", "eligible replicas elected", "unclean elections", "reassignments", "proposals without an answer",
+	"times without a quorum", "network partitions", "brokers paused", "disks replaced", "disks full",
 }
 
 // Tally is a count of everything.
@@ -194,6 +209,14 @@ var Scenarios = []Scenario{
 			Transactions, Fenced, Audited, Garbage, Greedy, Scarce, PowerLosses, Kills, CleanStops,
 			RecoveryCuts, Short, Again, Slow, Hiccups, Torn, Sectors, Entries, Weak, Cleanings, Compacted,
 			JournalErrors, SegmentErrors, Full, Jumps, Cuts, HalfOpen, Stalls, Lent,
+		},
+	},
+	{
+		Name: "cluster",
+		Run:  RunCluster,
+		Must: []Counter{
+			Acked, Consumed, Commits, Trims, Transactions, Truncated, PowerLosses, Kills, CleanStops, Hiccups, Jumps,
+			Elected, Eligible, Unclean, Reassigned, Undecided, Leaderless, Partitioned, Paused, Emptied, Squeezed,
 		},
 	},
 }

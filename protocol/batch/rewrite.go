@@ -98,3 +98,17 @@ func (w *Rewriter) Empty(v View) View {
 	n.rehash()
 	return n
 }
+
+// Filler is a batch without records for the offsets from base to next, as compaction leaves them.
+func Filler(base, next int64, epoch int32) View {
+	v, be := make(View, HeaderSize), binary.BigEndian
+	v.Stamp(base, epoch)
+	be.PutUint32(v[posLength:], HeaderSize-LogOverhead)
+	v[posMagic] = Magic2
+	be.PutUint32(v[posLastDelta:], uint32(next-base-1))
+	for i := posBaseTimestamp; i < posCount; i++ {
+		v[i] = 0xff // no times, no producer
+	}
+	v.rehash()
+	return v
+}

@@ -203,6 +203,16 @@ func (r *Resolver) validate(m *raftmeta.Image, res raftmeta.Resource,
 	case raftmeta.ResourceTopic:
 		return ValidateTopic(values)
 	case raftmeta.ResourceBroker:
+		for _, p := range Replicas(touched) {
+			if !r.Clustered {
+				return bad(protocol.InvalidConfig, p.Name+" promises that "+p.What+", which this broker does not do")
+			}
+		}
+		for _, name := range []string{raftmeta.MinInSync, raftmeta.UncleanElection} {
+			if r.Clustered && res.Name != "" && touched[name] != "" {
+				return bad(protocol.InvalidConfig, name+" is set for a topic or for all brokers, not for one.")
+			}
+		}
 		// What else is set was judged when it was set.
 		it := ValidateBroker(touched)
 		if it.Code == protocol.None {

@@ -43,8 +43,6 @@ var promised = []family{
 	{"clients are held to a limit", []string{
 		"quota.producer.default", "quota.consumer.default", "client.quota.callback.class",
 		"max.connection.creation.rate"}},
-	{"records are on several brokers", []string{
-		"default.replication.factor", "min.insync.replicas"}},
 	{"old records are kept in remote storage", []string{"remote.log.storage.system.enable"}},
 	{"a directory gets no new partitions", []string{"cordoned.log.dirs"}},
 }
@@ -56,7 +54,7 @@ var nothing = map[string]string{
 	"quota.consumer.default":         "9223372036854775807",
 }
 
-const anotherQuorum = "this broker is one of a cluster of several"
+const anotherQuorum = "this broker is one of a cluster of several (which --peers makes)"
 
 // Promises finds, in server properties as CheckStatic takes them, what is promised and not
 // done. Listeners are not looked at: whoever opens them knows their protocols.
@@ -79,6 +77,16 @@ func Promises(values map[string]string) []Promise {
 		}
 		if !ofController(values, name) {
 			out = append(out, Promise{name, what})
+		}
+	}
+	return out
+}
+
+// Replicas finds the settings that only a broker with peers can keep.
+func Replicas(values map[string]string) (out []Promise) {
+	for _, name := range []string{"default.replication.factor", "min.insync.replicas"} {
+		if v, why := Broker(name).Parse(values[name]); why == "" && v != "1" {
+			out = append(out, Promise{name, "records are on several brokers"})
 		}
 	}
 	return out

@@ -17,7 +17,7 @@ func promisedBy(t *testing.T, text string) string {
 		t.Errorf("%s: %v", text, err)
 	}
 	var names []string
-	for _, p := range Promises(values) {
+	for _, p := range append(Promises(values), Replicas(values)...) {
 		if p.What == "" {
 			t.Errorf("%s promises nothing", p.Name)
 		}

@@ -24,6 +24,8 @@ type Resolver struct {
 	// Unflushed: an acknowledged record may not be on the disk yet, so that nobody is promised
 	// that it is.
 	Unflushed bool
+	// Clustered: the broker has peers.
+	Clustered bool
 
 	cached *view
 }

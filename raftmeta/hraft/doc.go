@@ -1,7 +1,9 @@
 // Package hraft agrees on commands through hashicorp/raft; it is the only importer of it.
 //
 // Not its job: what commands mean (raftmeta), locking the data directory (the caller does,
-// before Open), more than one voter (the transport is in memory).
+// before Open or Join), greeting peers (raftmeta/peerport), who is fenced (raftmeta/controller).
+//
+// Open gives the quorum of a broker without peers, whose transport is in memory; Join a member of a cluster.
 //
 // Data in: commands by Propose. Data out: images, published in the order of the log.
 //
@@ -17,6 +19,9 @@
 //	I6  A full disk never is a failed write. What makes the image grow is refused while the
 //	    disk has less than MinFree left; other commands, with which it can be emptied, use
 //	    space that was put aside (spare-N), and are refused before that is used up.
+//	I7  A cluster is founded only when all peers answer, name the same peers and have none; and then only by the one
+//	    with the lowest node id.
+//	I8  A vote is a data directory's. One that was emptied is another, and a copy from before its last start is refused.
 //
 // Log and stable store are raft-wal's (one fdatasync per batch of entries; term and vote in
 // its bolt file), snapshots raft's file store. raft-boltdb was measured beside it on ext4:

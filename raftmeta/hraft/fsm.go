@@ -1,9 +1,11 @@
 package hraft
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -15,6 +17,29 @@ type fsm struct {
 	image   atomic.Pointer[raftmeta.Image]
 	onImage atomic.Pointer[func(*raftmeta.Image)] // nil while the log is replayed
 	latch   *latch
+	applied *raftmeta.Image               // older than image while entries are applied a second time
+	news    atomic.Pointer[chan struct{}] // closed with the next image
+}
+
+func newFSM(l *latch) *fsm {
+	f := &fsm{latch: l, applied: raftmeta.Empty()}
+	f.image.Store(f.applied)
+	f.news.Store(new(make(chan struct{})))
+	return f
+}
+
+// await says whether an image with that entry was published in time.
+func (f *fsm) await(ctx context.Context, index uint64, patience time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for news := f.news.Load(); f.image.Load().Index() < index; news = f.news.Load() {
+		select {
+		case <-*news:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -26,8 +51,7 @@ func (f *fsm) Apply(e *raft.Log) any { return f.ApplyBatch([]*raft.Log{e})[0] }
 // contains them all.
 func (f *fsm) ApplyBatch(list []*raft.Log) []any {
 	answers := make([]any, len(list))
-	was := f.image.Load()
-	m := was
+	m := f.applied
 	for i, e := range list {
 		if e.Type != raft.LogCommand {
 			continue
@@ -43,21 +67,23 @@ func (f *fsm) ApplyBatch(list []*raft.Log) []any {
 		}
 		m, answers[i] = next, out
 	}
-	if m != was {
-		f.publish(m)
-	}
+	f.publish(m)
 	return answers
 }
 
 func (f *fsm) publish(m *raftmeta.Image) {
+	if f.applied = m; m.Index() <= f.image.Load().Index() {
+		return // I2
+	}
 	f.image.Store(m)
+	defer close(*f.news.Swap(new(make(chan struct{}))))
 	if on := f.onImage.Load(); on != nil {
 		(*on)(m)
 	}
 }
 
 // Snapshot costs nothing: the image never changes.
-func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return snapshot{f.image.Load()}, nil }
+func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return snapshot{f.applied}, nil }
 
 // Restore replaces the image by a snapshot's.
 func (f *fsm) Restore(from io.ReadCloser) error {

@@ -56,7 +56,7 @@ type Options struct {
 	SegmentBytes  int    // of the log, 1 MiB
 }
 
-// Quorum is a raftmeta.Quorum of one voter.
+// Quorum is a raftmeta.Quorum of one voter; and for a Node, what it agrees with while it leads.
 type Quorum struct {
 	raft  *raft.Raft
 	store io.Closer
@@ -100,6 +100,27 @@ func Exists(dir string) (bool, error) {
 func Open(o Options) (*Quorum, error) {
 	o.defaults()
 	l := newLatch(o.OnFatal)
+	st, err := openGuarded(o, l)
+	if err != nil {
+		return nil, err
+	}
+	if m, _, _ := readMember(st); m.Directory != [16]byte{} {
+		return nil, errors.Join(ErrMember, st.Close())
+	}
+	q, err := open(o, l, st, st)
+	if errors.Is(err, ErrDamaged) { // a library that panicked holds its locks: nothing is closed
+		return nil, fmt.Errorf("hraft: %s: %w", o.Dir, err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("hraft: %s: %w", o.Dir, errors.Join(err, st.Close()))
+	}
+	q.store, q.spare = st, st.fs
+	_, _ = q.low() // puts space aside
+	return q, nil
+}
+
+// openGuarded opens the log, whose library may panic, and tells of some failures only by a message.
+func openGuarded(o Options, l *latch) (*store, error) {
 	if err := os.MkdirAll(o.Dir, 0o755); err != nil {
 		return nil, fmt.Errorf("hraft: open: %w", err)
 	}
@@ -114,16 +135,7 @@ func Open(o Options) (*Quorum, error) {
 	if err != nil {
 		return nil, fmt.Errorf("hraft: %s: %w", o.Dir, err)
 	}
-	q, err := open(o, l, st, st)
-	if errors.Is(err, ErrDamaged) { // a library that panicked holds its locks: nothing is closed
-		return nil, fmt.Errorf("hraft: %s: %w", o.Dir, err)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("hraft: %s: %w", o.Dir, errors.Join(err, st.Close()))
-	}
-	q.store, q.spare = st, st.fs
-	_, _ = q.low() // puts space aside
-	return q, nil
+	return st, nil
 }
 
 func (o *Options) defaults() {
@@ -159,8 +171,7 @@ func open(o Options, l *latch, logs raft.LogStore, stable raft.StableStore) (*Qu
 	if err := bootstrap(logs, stable, snaps, raft.Server{ID: id, Address: addr}); err != nil {
 		return nil, err
 	}
-	f := &fsm{latch: l}
-	f.image.Store(raftmeta.Empty())
+	f := newFSM(l)
 	leads := make(chan bool, 16)
 	r, err := newRaft(l, config(o, id, words, leads), f, logs, stable, snaps, net)
 	if err != nil {
@@ -175,13 +186,17 @@ func open(o Options, l *latch, logs raft.LogStore, stable raft.StableStore) (*Qu
 	if o.OnImage != nil {
 		f.onImage.Store(&o.OnImage)
 	}
+	return newQuorum(o, r, f, nil), nil
+}
+
+func newQuorum(o Options, r *raft.Raft, f *fsm, spare *spareFS) *Quorum {
 	free := func() (int64, error) { return vfs.OS().Free(o.Dir) }
-	q := &Quorum{raft: r, fsm: f, free: free, wake: make(chan struct{}, 1),
+	q := &Quorum{raft: r, fsm: f, free: free, spare: spare, wake: make(chan struct{}, 1),
 		started: make(chan started, 4096)}
 	q.wg.Add(2)
 	go q.propose()
 	go q.answer()
-	return q, nil
+	return q
 }
 
 // openSnapshots opens them. The library makes a file to see that it may: on a full disk a
@@ -230,10 +245,10 @@ func config(o Options, id raft.ServerID, words *logger, leads chan bool) *raft.C
 	return c
 }
 
-// bootstrap writes the configuration of one voter as the first entry of an empty log. A kill
+// bootstrap writes the first voters as the first entry of an empty log. A kill
 // between any two writes of an earlier try leaves the log empty: it is done again.
 func bootstrap(logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore,
-	me raft.Server) error {
+	voters ...raft.Server) error {
 	last, err := logs.LastIndex()
 	if err != nil {
 		return fmt.Errorf("hraft: bootstrap: %w", err)
@@ -256,7 +271,7 @@ func bootstrap(logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotS
 		return err
 	}
 	return logs.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration,
-		Data: raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{me}})})
+		Data: raft.EncodeConfiguration(raft.Configuration{Servers: voters})})
 }
 
 // lead makes the lone voter leader without waiting for a timer, and waits until everything
@@ -429,7 +444,10 @@ func (q *Quorum) Snapshot() error {
 }
 
 // Close stops; proposals under way get their outcome or ErrClosed.
-func (q *Quorum) Close() error {
+func (q *Quorum) Close() error { return q.stop(q.store) }
+
+// stop ends the library, and then closes what it has used.
+func (q *Quorum) stop(used ...io.Closer) error {
 	q.mu.Lock()
 	was := q.closed
 	q.closed = true
@@ -440,5 +458,8 @@ func (q *Quorum) Close() error {
 	q.poke()
 	q.wg.Wait()
 	err := q.raft.Shutdown().Error()
-	return errors.Join(err, q.store.Close())
+	for _, c := range used {
+		err = errors.Join(err, c.Close())
+	}
+	return err
 }

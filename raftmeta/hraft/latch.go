@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -14,11 +15,12 @@ var ErrPoisoned = errors.New("hraft: an earlier write failed")
 
 // latch remembers the first failed write. After it nothing reaches the disk any more.
 type latch struct {
-	mu      sync.Mutex
-	err     error
-	fatal   func(error)
-	failed  chan struct{} // closed with the first failure
-	running atomic.Bool   // raft's goroutines are there
+	mu       sync.Mutex
+	err      error
+	fatal    func(error)
+	failed   chan struct{} // closed with the first failure
+	running  atomic.Bool   // raft's goroutines are there
+	patience time.Duration // a write that takes longer has failed; 0: none does
 }
 
 func newLatch(fatal func(error)) *latch {
@@ -74,10 +76,31 @@ func (l *latch) write(what string, f func() error) error {
 	if err := l.check(); err != nil {
 		return err
 	}
+	if l.patience > 0 {
+		defer l.watch(what)()
+	}
 	if err := guard(f); err != nil {
 		return l.poison(what, err)
 	}
 	return l.check() // a background rotation may have failed meanwhile
+}
+
+// watch poisons unless over is called in time. Time counts in steps, so that a process that was stopped for a while
+// does not take that for its disk.
+func (l *latch) watch(what string) (over func()) {
+	const steps = 10
+	done := make(chan struct{})
+	go func() {
+		for range steps {
+			select {
+			case <-done:
+				return
+			case <-time.After(l.patience / steps):
+			}
+		}
+		_ = l.poison(what, fmt.Errorf("the disk has not answered in %v", l.patience))
+	}()
+	return func() { close(done) }
 }
 
 // logStore is a raft.LogStore that does not live on after a failed write.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"log"
 	"log/slog"
+	"strings"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -16,6 +17,7 @@ type logger struct {
 	name    string
 	args    []any
 	onError func(msg string, args []any)
+	chatty  bool // it tells of every message that a member has missed: that is for debugging
 }
 
 var _ hclog.Logger = (*logger)(nil)
@@ -30,6 +32,9 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 		if l.onError != nil {
 			l.onError(msg, args)
 		}
+	}
+	if l.chatty && !strings.Contains(msg, "snapshot") {
+		to = slog.LevelDebug
 	}
 	all := make([]any, 0, 2+len(l.args)+len(args))
 	all = append(all, "from", l.name)

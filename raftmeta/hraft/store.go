@@ -37,7 +37,7 @@ func openStore(dir string, segmentBytes int, words *logger) (*store, error) {
 // Close releases files and locks.
 func (s *store) Close() error { return errors.Join(s.WAL.Close(), s.meta.Close()) }
 
-// metaStore is raft-wal's list of segments, with one mend on load. raft-wal (0.4.0) seals a
+// metaStore is raft-wal's list of segments, with one mend on load. raft-wal (0.4) seals a
 // full segment with the append that fills it, and lists its successor a moment later in the
 // background. A process killed between the two finds a last segment that takes no more
 // appends, for ever; so does one whose sealing write was torn, where even the seal is not

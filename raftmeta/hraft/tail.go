@@ -13,7 +13,7 @@ import (
 // write. Damage further up looks the same to it, and what was committed behind that would be gone
 // without a word. One write is in flight at a time: a whole one behind the end is the proof.
 //
-// A frame of raft-wal (0.4.0) has type u8, three zeros and u32 length, or the CRC-32C of all since the
+// A frame of raft-wal (0.4) has type u8, three zeros and u32 length, or the CRC-32C of all since the
 // last commit if it is one; payloads are padded to eight bytes.
 const (
 	walHead    = 32 // of a segment

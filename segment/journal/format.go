@@ -37,11 +37,13 @@ const (
 	Append Kind = 1 // payload: one batch
 	Start  Kind = 3 // offset: new start
 	Drop   Kind = 4 // the topic is deleted
+	Begin  Kind = 5 // offset: where a log begins that never had a record
+	High   Kind = 6 // offset: the high watermark of a log that has other replicas
 )
 
 // String is the name that tools show.
 func (k Kind) String() string {
-	names := [...]string{Append: "append", Start: "start-offset", Drop: "drop"}
+	names := [...]string{Append: "append", Start: "start-offset", Drop: "drop", Begin: "begin", High: "high-watermark"}
 	if int(k) < len(names) && names[k] != "" {
 		return names[k]
 	}
@@ -296,7 +298,7 @@ func nextEntry(b, placed []byte) (e Entry, payload, rest, behind []byte, rule st
 		return e, nil, nil, nil, ruleLength
 	case le.Uint32(b[4:]) != entryCRC(b, first):
 		return e, nil, nil, nil, ruleCRC
-	case e.Kind < Append || e.Kind > Drop:
+	case e.Kind < Append || e.Kind > High:
 		return e, nil, nil, nil, "unknown kind"
 	case b[1]&^flagsAll != 0:
 		return e, nil, nil, nil, "unknown flag"

@@ -63,6 +63,7 @@ type Broker struct {
 	Listeners  []string
 	DataDir    string
 
+	Cluster     Cluster
 	Controller  bool  // this node leads the metadata quorum
 	Brokers     int   // registered brokers
 	Topics      int   // including internal ones
@@ -72,6 +73,27 @@ type Broker struct {
 	OfflineLogs int // partitions that this node should serve and cannot
 
 	HelperFileOps uint64 // reads, writes and syncs of files that were not a core's ring's
+}
+
+// Cluster is what a broker knows of its cluster.
+type Cluster struct {
+	Leader                 int32  // of the metadata quorum, −1: none
+	Term, Last, Committed  uint64 // of its log
+	Voters, Active, Fenced int    // brokers
+
+	Partitions         int
+	Offline, Displaced int // partitions: without a leader; not led by the preferred one
+	Lacking            int // under-replicated partitions with a replica here
+	// Partitions that this broker leads.
+	Leads, UnderReplicated, UnderMin, AtMin, Reassigning int
+}
+
+// Replicas is what a core has done with other brokers.
+type Replicas struct {
+	Shrinks, Expands, Refused uint64 // changes of in-sync sets that it proposed
+	Elections, Unclean        uint64 // that it won
+	Truncations               uint64
+	BytesIn, BytesOut         uint64
 }
 
 // API is the figures of one API key on one core.
@@ -148,6 +170,7 @@ type Core struct {
 	Waits          bool   // now: its storage waits, for room as a rule
 	Rebalances     uint64 // of consumer groups, begun
 	Shares         Shares
+	Replicas       Replicas
 	Cleaner        Cleaner
 }
 
@@ -201,6 +224,10 @@ type Partition struct {
 	End       int64
 	Bytes     int64
 	Segments  int
+
+	// Of the slowest follower, where this broker leads.
+	ReplicaLag, ReplicaLagBytes int64
+	ReplicaLagTime              float64 // seconds
 
 	MessagesIn uint64
 	BytesIn    uint64

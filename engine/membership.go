@@ -1,0 +1,196 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"millrace/engine/admin"
+	"millrace/internal/clock"
+	"millrace/protocol"
+	"millrace/raftmeta"
+	"millrace/segment"
+)
+
+// membership is a broker's standing with the controller. Heartbeats come from core 0, once all cores have said that
+// they are well: a broker with a core or a disk that hangs is fenced as one that is dead.
+type membership struct {
+	self       raftmeta.Member // without an epoch: the broker has no peers
+	lease      clock.Instant
+	controller protocol.NodeID
+
+	durable segment.Seq   // of the journal, when it was last seen to move or to have nothing to do
+	moved   clock.Instant // then
+
+	// Of core 0.
+	next    clock.Instant // heartbeat
+	leaving clock.Instant // it waits so long for the others to take over; 0: it stays
+	left    bool
+	joined  func() // is told once when clients may come
+}
+
+// ErrReplaced ends a broker that the cluster does not count any more.
+var ErrReplaced = errors.New("this broker was unregistered, or another one has taken its node id")
+
+const (
+	// eagerHeartbeat is their pace while a broker waits to be let in, or out.
+	eagerHeartbeat = 20 * time.Millisecond
+	// stallSessions is how many sessions a commit of the journal may take.
+	stallSessions = 2
+	// leavePatience bounds the wait for the others, in sessions; for linger after it clients are told where to go.
+	leavePatience = 2
+	linger        = 200 * time.Millisecond
+)
+
+func (c *Core) heartbeatAt(at clock.Instant) {
+	c.member.next = at
+	c.timers.after(at, func(c *Core) {
+		if c.member.next == at && !c.stopping {
+			c.heartbeatNow()
+		}
+	})
+}
+
+func (c *Core) heartbeatNow() {
+	m, index, stalled := &c.member, c.topics.image.Index(), make([]bool, c.cores())
+	if !c.topics.image.Current(m.self) {
+		c.fail(ErrReplaced)
+		return
+	}
+	c.gather(c.everyCore(), func(on *Core, i int, ok func()) { // their images are as new as this one's (I5)
+		stalled[i] = on.stalled()
+		on.firsts.expire(on.now.Mono)
+		ok()
+	}, func() {
+		pause, sent := c.cfg.Cluster.Heartbeat, c.now.Mono
+		if m.joined != nil || m.leaving != 0 {
+			pause = eagerHeartbeat
+		}
+		if c.heartbeatAt(sent.Add(pause)); slices.Contains(stalled, true) {
+			c.seldom.Say(sent, "stalled", c.log.Error, "the disk does not answer: other brokers take over")
+			return
+		}
+		h := raftmeta.Heartbeat{Broker: m.self, Index: index}
+		c.tell(func() {
+			c.others.Heartbeat(h, func(l raftmeta.Lease, err error) {
+				if err == nil {
+					c.inbox.Post(func(c *Core) { c.leased(sent, l) })
+				}
+			})
+		})
+	})
+}
+
+func (c *Core) stalled() bool {
+	m := &c.member
+	if c.shard == nil {
+		return false
+	}
+	if durable := c.shard.Durable(); durable != m.durable || !c.shard.Committing() || m.moved == 0 {
+		m.durable, m.moved = durable, c.now.Mono
+	}
+	return c.now.Mono.Sub(m.moved) > stallSessions*c.cfg.Cluster.Session
+}
+
+func (c *Core) leased(sent clock.Instant, l raftmeta.Lease) {
+	m, self := &c.member, c.topics.image.Broker(c.cfg.NodeID)
+	if c.stopping || self == nil {
+		return
+	}
+	for i := range c.cores() {
+		c.call(i, func(on *Core) {
+			on.member.lease, on.member.controller = max(on.member.lease, sent.Add(l.For)), l.Controller
+		})
+	}
+	if m.joined != nil && l.For > 0 && self.Active() {
+		c.tell(m.joined)
+		m.joined = nil
+	}
+	if m.leaving != 0 && self.ShuttingDown && l.Slowest >= self.Changed {
+		c.stopAll(linger)
+	}
+}
+
+// leave has other brokers take over all that they can, and then stops the cores: Kafka's controlled shutdown.
+func (c *Core) leave() {
+	m := &c.member
+	if m.leaving == 0 {
+		m.leaving = c.now.Mono.Add(leavePatience * c.cfg.Cluster.Session)
+		c.timers.after(m.leaving, func(c *Core) { c.stopAll(0) })
+	}
+	if m.left || c.now.Mono >= m.lease { // nobody is there to take over
+		c.stopAll(0)
+		return
+	}
+	cmd := raftmeta.BrokerState{State: raftmeta.ShuttingDown, Brokers: []raftmeta.Member{m.self}}
+	c.propose(cmd, func(_ raftmeta.Outcome, err error) {
+		if err != nil {
+			c.timers.after(c.now.Mono.Add(eagerHeartbeat), (*Core).leave)
+		}
+		c.heartbeatAt(c.now.Mono)
+	})
+}
+
+func (c *Core) stopAll(after time.Duration) {
+	if c.member.left {
+		return
+	}
+	c.member.left = true
+	c.timers.after(c.now.Mono.Add(after), func(c *Core) {
+		for i := range c.cores() {
+			c.call(i, (*Core).stop)
+		}
+	})
+}
+
+// followBrokers gives up on those that are fenced, and tells of them.
+func (c *Core) followBrokers(before *raftmeta.Image) {
+	for _, b := range c.topics.image.Brokers() {
+		was := before.Broker(b.ID)
+		if was != nil && was.Changed == b.Changed || before.Index() == 0 {
+			continue
+		}
+		if b.Fenced {
+			c.caller.GiveUp(b.ID)
+		}
+		if c.id == 0 {
+			c.log.Info("a broker has changed", "node", b.ID, "broker_epoch", b.Epoch, "fenced", b.Fenced,
+				"shutting_down", b.ShuttingDown)
+		}
+	}
+}
+
+// Controller is part of admin.Core. Any broker passes requests on, so it is one that clients can reach.
+func (s services) Controller() protocol.NodeID {
+	if m := &s.c.member; s.c.now.Mono < m.lease && s.c.topics.image.Broker(m.controller).Active() {
+		return m.controller
+	}
+	return s.c.cfg.NodeID
+}
+
+// Members is part of admin.Core.
+func (s services) Members(then func(raftmeta.Members, error)) {
+	c := s.c
+	if c.others == nil {
+		index := c.topics.image.Index()
+		then(raftmeta.Members{Leader: c.cfg.NodeID, Term: 1, Committed: index, List: []raftmeta.Server{{
+			Node: c.cfg.NodeID, Identity: raftmeta.Identity{Directory: c.directory}, Votes: true,
+			End: int64(index) + 1, Heard: c.now.Wall, CaughtUp: c.now.Wall}}}, nil)
+		return
+	}
+	c.tell(func() {
+		c.others.Describe(func(m raftmeta.Members, err error) { c.inbox.Post(func(*Core) { then(m, err) }) })
+	})
+}
+
+// SetVoter is part of admin.Core.
+func (s services) SetVoter(node protocol.NodeID, directory [16]byte, votes bool, then func(raftmeta.Item)) {
+	c := s.c
+	if c.others == nil {
+		then(admin.Alone)
+		return
+	}
+	c.tell(func() {
+		c.others.SetVoter(node, directory, votes, func(it raftmeta.Item) { c.inbox.Post(func(*Core) { then(it) }) })
+	})
+}

@@ -1,0 +1,284 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+
+	"millrace/engine/peer"
+	"millrace/internal/mutant"
+	"millrace/internal/queue"
+	"millrace/protocol"
+	"millrace/replication"
+	"millrace/segment"
+)
+
+// sink is a stream to a core of a follower.
+type sink struct {
+	set    *Set
+	link   *peer.Link
+	feeds  map[uint64]*feed
+	parked []*feed // the image that they ask by has not come here yet
+
+	lanes [2]lane
+	sent  queue.Queue[sent]
+	acked int64 // messages before those
+	reads int   // of the disk, under way
+	quota quota
+}
+
+// lane is feeds with something to send. Those that commits wait for have one of their own.
+type lane struct {
+	queue.Queue[*feed]
+	due    int // so many of the first may be sent
+	flying int // bytes that are not acknowledged
+}
+
+const (
+	awaited = iota
+	catchingUp
+)
+
+// windows are the bytes that may be unacknowledged in each lane. A commit waits behind what catches up.
+var windows = [2]int{awaited: 32 << 20, catchingUp: 2 << 20}
+
+const (
+	// pieceMax is the payload of one message, unless one batch is larger.
+	pieceMax = 512 << 10
+	readsMax = 2
+)
+
+// sent is a message that is to be acknowledged.
+type sent struct {
+	feed       *feed
+	to, start  int64
+	lane, size int
+}
+
+// feed is one partition in a stream.
+type feed struct {
+	stream *sink
+	want   want
+	of     *Replica // nil while it is parked, and when it is over
+
+	next            int64 // offset to send
+	to, high, start int64 // as the follower will have them
+	startAcked      int64
+
+	queued     bool
+	reading    bool
+	behindHigh bool    // in Set.highs
+	throttled  [2]bool // by Side
+}
+
+// Accept serves a link that a follower has dialled.
+func (s *Set) Accept(l *peer.Link) peer.Handler {
+	k := &sink{set: s, link: l, feeds: map[uint64]*feed{}}
+	s.sinks = append(s.sinks, k)
+	return k
+}
+
+func (k *sink) Message(kind uint8, c *peer.Codec, _ []byte) bool {
+	switch kind {
+	case kindAck:
+		var count int64
+		peer.Int(c, &count)
+		k.acknowledged(count)
+	case kindWant:
+		f := &feed{stream: k}
+		if f.want.fields(c); c.OK() && k.feeds[f.want.number] == nil {
+			k.feeds[f.want.number] = f
+			f.answer()
+		}
+	case kindStop:
+		var m stop
+		if m.fields(c); k.feeds[m.number] != nil {
+			k.feeds[m.number].end(m.cannot)
+		}
+	case kindLimit:
+		peer.Int(c, &k.quota.rate[Following])
+	}
+	return true
+}
+
+func (k *sink) Closed() {
+	k.set.sinks = slices.DeleteFunc(k.set.sinks, func(other *sink) bool { return other == k })
+	for _, number := range slices.Sorted(maps.Keys(k.feeds)) {
+		k.feeds[number].end(false)
+	}
+}
+
+func (k *sink) answerParked() {
+	parked := k.parked
+	k.parked = nil
+	for _, f := range parked {
+		if k.feeds[f.want.number] == f {
+			f.answer()
+		}
+	}
+}
+
+// answer tells a follower what to do, once both go by the same leader epoch.
+func (f *feed) answer() {
+	k, s := f.stream, f.stream.set
+	r, core := s.core.Find(f.want.of)
+	if core != s.o.Core {
+		f.redirect(core)
+		return
+	}
+	if r == nil || !r.leads || r.paused || r.Meta().LeaderEpoch != f.want.epoch && !mutant.AnyEpoch ||
+		!slices.Contains(r.Meta().Replicas, k.link.Node) || k.link.Node == s.o.Self.ID {
+		k.parked = append(k.parked, f)
+		return
+	}
+	if old := r.feedTo(k.link.Node); old != nil {
+		old.redirect(s.o.Core)
+	}
+	m := answer{number: f.want.number, core: -1, Answer: r.Rules().Answer(f.want.Want)}
+	m.fields(k.link.Begin(kindAnswer))
+	k.link.End(nil)
+	if m.Verdict == replication.Conflict {
+		s.say(s.o.Log.Error, "a leader lacks committed records that a follower has", r, "follower", k.link.Node,
+			"committed", f.want.Committed, "end", r.Log.Marks().End)
+		s.Damaged(r)
+	}
+	if m.Verdict != replication.Follow {
+		f.end(false)
+		return
+	}
+	f.of, f.to, f.next, r.feeds = r, f.want.Next, max(f.want.Next, r.Log.Marks().Start), append(r.feeds, f)
+	s.core.Publish(r, r.Leader.Follows(k.link.Node, f.want.Next, s.now.Mono))
+	f.throttle()
+	f.enqueue()
+	s.watch(r)
+}
+
+func (r *Replica) feedTo(id protocol.NodeID) *feed {
+	for _, f := range r.feeds {
+		if f.stream.link.Node == id {
+			return f
+		}
+	}
+	return nil
+}
+
+// redirect ends a feed, and has its follower ask again.
+func (f *feed) redirect(core int32) {
+	m, l := answer{number: f.want.number, core: core}, f.stream.link
+	m.fields(l.Begin(kindAnswer))
+	l.End(nil)
+	f.end(false)
+}
+
+func (f *feed) end(cannot bool) {
+	k, r := f.stream, f.of
+	if delete(k.feeds, f.want.number); r == nil {
+		return
+	}
+	f.of, r.feeds = nil, slices.DeleteFunc(r.feeds, func(other *feed) bool { return other == f })
+	r.Leader.Leaves(k.link.Node, cannot, k.set.now.Mono)
+	k.set.watch(r)
+}
+
+func (f *feed) lane() int {
+	if f.of.Leader.Awaits(f.stream.link.Node) {
+		return awaited
+	}
+	return catchingUp
+}
+
+func (f *feed) enqueue() {
+	if !f.queued && !f.reading {
+		f.queued = true
+		f.stream.lanes[f.lane()].Push(f)
+	}
+}
+
+// fill sends a piece of each feed in turn. Unless all is due, only of those that were.
+func (k *sink) fill(all bool) {
+	for i := range k.lanes {
+		q := &k.lanes[i]
+		if all || i == catchingUp {
+			q.due = q.Len()
+		}
+		for q.due > 0 && q.flying < windows[i] && k.link.Room() && (i == awaited || k.reads < readsMax) {
+			f := q.Pop()
+			if f.queued = false; f.of == nil || !f.push() {
+				q.due--
+				continue
+			}
+			f.enqueue()
+			q.due = q.Len()
+		}
+	}
+}
+
+// push sends a piece, or has it read; true: there is more.
+func (f *feed) push() (more bool) {
+	k, s, l := f.stream, f.stream.set, f.of.Log
+	end, most := l.Marks().End, f.allowance()
+	if most <= 0 || l.Fault() != nil {
+		return false // until the next review
+	}
+	var where segment.Where
+	switch s.extents, where = l.Locate(f.next, end, most, true, s.extents[:0]); where {
+	case segment.Below, segment.Above:
+		f.redirect(s.o.Core)
+	case segment.Cold:
+		f.reading, s.again = true, true
+		k.reads++
+		s.core.Read(f.of, f.next, end, most, func(r segment.Result) { f.read(r, end) })
+	default:
+		f.send(s.extents, end)
+		return f.next < end
+	}
+	return false
+}
+
+func (f *feed) read(got segment.Result, limit int64) {
+	s := f.stream.set
+	f.reading = false
+	f.stream.reads--
+	switch {
+	case f.of == nil:
+		for _, e := range got.Extents {
+			s.o.Pool.Release(e.Buf)
+		}
+	case got.Code == protocol.CorruptMessage:
+		s.Damaged(f.of)
+	case got.Code == protocol.None:
+		f.send(got.Extents, limit)
+		f.enqueue()
+	} // else the next review tries again
+}
+
+// send sends batches. None at all says that there are none below the limit.
+func (f *feed) send(batches []segment.Extent, limit int64) {
+	k, marks := f.stream, f.of.Log.Marks()
+	acked, _ := f.of.Leader.Has(k.link.Node) // no log starts above what it has durable
+	m := records{number: f.want.number, from: f.next, to: limit, start: min(marks.Start, acked), high: marks.High}
+	m.sum = seed(f.of.Log)
+	size := m.sumUp(batches, &k.set.header)
+	if m.counted = m.to > f.to || m.start > f.start; m.counted {
+		lane := f.lane()
+		k.sent.Push(sent{feed: f, to: m.to, start: m.start, lane: lane, size: size})
+		k.lanes[lane].flying += size
+		f.charge(size)
+	} else if m.high == f.high {
+		return
+	}
+	f.next, f.to, f.high, f.start = m.to, m.to, m.high, m.start
+	m.fields(k.link.Begin(kindRecords))
+	k.link.End(batches)
+}
+
+//hot:noalloc
+func (k *sink) acknowledged(count int64) {
+	for ; k.acked < count && k.sent.Len() > 0; k.acked++ {
+		m := k.sent.Pop()
+		k.lanes[m.lane].flying -= m.size
+		if r := m.feed.of; r != nil {
+			m.feed.startAcked = m.start
+			k.set.core.Publish(r, r.Leader.Acked(k.link.Node, m.to))
+		}
+	}
+}

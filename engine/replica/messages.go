@@ -1,0 +1,129 @@
+package replica
+
+import (
+	"millrace/engine/peer"
+	"millrace/internal/bulk"
+	"millrace/protocol"
+	"millrace/protocol/batch"
+	"millrace/replication"
+	"millrace/segment"
+)
+
+// Kinds of messages.
+const (
+	kindWant = 1 + iota
+	kindStop
+	kindAck
+	kindLimit
+	kindAnswer
+	kindRecords
+)
+
+type want struct {
+	number      uint64
+	of          protocol.TopicPartition
+	epoch       int32 // of the leader
+	brokerEpoch int64 // of the follower
+	replication.Want
+}
+
+func (m *want) fields(c *peer.Codec) {
+	peer.Int(c, &m.number)
+	c.Partition(&m.of.Topic, &m.of.Partition)
+	peer.Int(c, &m.epoch)
+	peer.Int(c, &m.brokerEpoch)
+	peer.Int(c, &m.Next)
+	peer.Int(c, &m.LastEpoch)
+	peer.Int(c, &m.Committed)
+}
+
+type stop struct {
+	number uint64
+	cannot bool // it will not be back soon: its disk is full
+}
+
+func (m *stop) fields(c *peer.Codec) {
+	peer.Int(c, &m.number)
+	c.Bool(&m.cannot)
+}
+
+type answer struct {
+	number uint64
+	core   int32 // from 0 on: there is no verdict, that core is to be asked
+	replication.Answer
+}
+
+func (m *answer) fields(c *peer.Codec) {
+	peer.Int(c, &m.number)
+	peer.Int(c, &m.core)
+	peer.Int(c, &m.Verdict)
+	peer.Int(c, &m.Epoch)
+	peer.Int(c, &m.End)
+}
+
+// records has all batches between two offsets as its payload; perhaps none.
+type records struct {
+	number      uint64
+	from, to    int64
+	start, high int64
+	sum         uint32
+	counted     bool // by acks: it has something to store
+}
+
+func (m *records) fields(c *peer.Codec) {
+	peer.Int(c, &m.number)
+	peer.Int(c, &m.from)
+	peer.Int(c, &m.to)
+	peer.Int(c, &m.start)
+	peer.Int(c, &m.high)
+	peer.Int(c, &m.sum)
+	c.Bool(&m.counted)
+}
+
+// tell sends a message of one number.
+func tell(l *peer.Link, kind uint8, n int64) {
+	peer.Int(l.Begin(kind), &n)
+	l.End(nil)
+}
+
+// uncovered is the part of a batch that its CRC leaves out, and that CRC.
+const uncovered = 21
+
+// seed begins the sum over those parts. With the partition in it, sound batches of another one do not pass.
+func seed(l *segment.Log) uint32 { return bulk.CRC(uint32(l.TP.Partition), l.TP.Topic[:]) }
+
+// sumUp completes a message by the batches that it is to carry, and says how many bytes those have. A header may lie in
+// several extents: it is put together in room.
+func (m *records) sumUp(batches []segment.Extent, room *[batch.HeaderSize]byte) (size int) {
+	at := 0 // of the next batch, from the extent at hand on
+	for i, e := range batches {
+		for at < len(e.Mem) {
+			head := e.Mem[at:]
+			if len(head) < len(room) {
+				for n, k := copy(room[:], head), i+1; n < len(room); k++ {
+					n += copy(room[n:], batches[k].Mem)
+				}
+				head = room[:]
+			}
+			m.sum, m.to = bulk.CRC(m.sum, head[:uncovered]), batch.View(head).NextOffset()
+			at += int(batch.View(head).WholeSize())
+		}
+		at, size = at-len(e.Mem), size+len(e.Mem)
+	}
+	return size
+}
+
+// sound says whether a payload is whole batches in order, as the leader of that log has sent them, and where they
+// begin.
+func (m *records) sound(sum uint32, payload []byte) (first int64, ok bool) {
+	first, next := m.from, int64(0)
+	for len(payload) > 0 {
+		v, rest, err := batch.Next(payload)
+		if err != nil || !v.CheckCRC() || v.BaseOffset() < next || v.NextOffset() <= v.BaseOffset() {
+			return 0, false
+		}
+		sum, payload = bulk.CRC(sum, v[:uncovered]), rest
+		first, next = min(first, v.BaseOffset()), v.NextOffset()
+	}
+	return first, sum == m.sum && first >= 0 && max(next, m.from) <= m.to
+}

@@ -1,0 +1,188 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"millrace/protocol"
+	"millrace/raftmeta"
+	"millrace/segment"
+)
+
+// faultMost is how long a fault lasts at most: some sessions.
+const faultMost = 1200 * time.Millisecond
+
+// fault lets one thing go wrong, or be done by an operator, and then the next.
+func (c *clusterRun) fault() {
+	if c.healing {
+		return
+	}
+	c.w.After(c.upTo(anyOf(c, []time.Duration{20, 300, 600})*time.Millisecond), c.fault)
+	n, p := anyOf(c, c.nodes), anyOf(c, c.parts)
+	switch c.rng.IntN(20) {
+	case 0, 1, 2:
+		n.doom = func() { c.kill(n, c.w.Chance(0.5)) }
+	case 3:
+		for i, power := 0, c.w.Chance(0.5); i < len(c.nodes) && c.w.Chance(0.9); i++ {
+			c.kill(c.nodes[i], power)
+		}
+	case 4:
+		if n.broker != nil && c.mayLose(n) {
+			c.w.Tally[Emptied]++
+			c.kill(n, true)
+			n.lossy = true
+			n.replaceDisk()
+		}
+	case 5:
+		c.restart(n)
+	case 6:
+		c.while(Paused, func(by int) { n.paused += by })
+	case 7, 8, 9, 10:
+		c.partition(n)
+	case 11:
+		c.while(Leaderless, func(by int) {
+			c.list.away += by
+			c.list.elect()
+		})
+	case 12:
+		c.troubleDisk(n)
+	case 13:
+		n.w.ShiftWall(c.rng.Int64N(600_000) - 300_000)
+	case 14:
+		if n.broker != nil {
+			n.broker.Move(p.topic, p.tp.Partition, c.rng.IntN(2), func(error) {})
+		}
+	case 15, 16:
+		c.reassign(p)
+	case 17:
+		c.seesaw(c.rng.Perm(len(c.nodes)))
+	default:
+		c.favour(n)
+	}
+}
+
+// favour has a broker lead all that it can.
+func (c *clusterRun) favour(n *node) {
+	for _, p := range c.parts {
+		meta := c.list.last().Partition(p.tp)
+		if i := slices.Index(meta.Replicas, n.id); i >= 0 && !meta.Reassigning() {
+			turned := slices.Concat(meta.Replicas[i:], meta.Replicas[:i])
+			c.list.agree(raftmeta.Reassign{Partitions: []raftmeta.Target{{Of: p.tp, Replicas: turned}}})
+			c.list.agree(raftmeta.ElectLeaders{Partitions: []protocol.TopicPartition{p.tp}})
+		}
+	}
+}
+
+// seesaw has the lead go to a broker and back. That one does not hear of the second, and a third one of both late.
+func (c *clusterRun) seesaw(order []int) {
+	first, second, third := c.nodes[order[0]], c.nodes[order[1]], c.nodes[order[2]]
+	third.lag = c.upTo(2 * clusterSession)
+	c.favour(second)
+	c.w.After(c.upTo(clusterSession/4), func() {
+		second.lag = faultMost
+		c.favour(first)
+	})
+	c.w.After(2*clusterSession, func() { second.lag, third.lag = 0, 0 })
+}
+
+// while has something be so for a time.
+func (c *clusterRun) while(what Counter, change func(by int)) {
+	c.w.Tally[what]++
+	change(1)
+	c.w.After(c.upTo(faultMost), func() { change(-1) })
+}
+
+// mayLose keeps to what is promised: one broker at a time loses what it has, and another one has it, too.
+func (c *clusterRun) mayLose(n *node) bool {
+	for _, p := range c.parts {
+		meta := c.list.last().Partition(p.tp)
+		if whole := slices.Concat(meta.ISR, meta.ELR); !p.unclean && (len(whole) < 2 && whole[0] == n.id ||
+			meta.Reassigning() && len(meta.ISR) < 2) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(c.nodes, func(n *node) bool { return n.lossy })
+}
+
+func (c *clusterRun) kill(n *node, power bool) {
+	if n.broker == nil {
+		return
+	}
+	if power && c.durability == segment.Write {
+		power = c.mayLose(n)
+		n.lossy = power
+	}
+	n.crash(power)
+	if b := c.list.last().Broker(n.id); !power && c.w.Chance(0.5) { // its port refuses
+		c.list.controller.Suspect(c.w.now.Mono, c.list.last(), raftmeta.Member{ID: b.ID, Epoch: b.Epoch}, 0)
+	}
+	c.w.After(c.upTo(anyOf(c, []time.Duration{faultMost / 50, faultMost})), n.start)
+}
+
+// restart is SIGTERM, and a start.
+func (c *clusterRun) restart(n *node) {
+	broker := n.broker
+	if broker == nil || n.stopping {
+		return
+	}
+	n.stopping = true
+	broker.Stop()
+	var await func()
+	await = func() {
+		switch {
+		case n.broker != broker:
+		case n.ended():
+			c.w.Tally[CleanStops]++
+			c.kill(n, false)
+		default:
+			c.w.After(10*time.Millisecond, await)
+		}
+	}
+	await()
+}
+
+// partition cuts a broker off from some of the others and the quorum, in one direction or in both.
+func (c *clusterRun) partition(n *node) {
+	var ways [][2]protocol.NodeID
+	share := anyOf(c, []float64{0.3, 0.5, 1})
+	for other := range protocol.NodeID(len(c.nodes) + 1) {
+		for _, way := range [][2]protocol.NodeID{{n.id, other}, {other, n.id}} {
+			if c.w.Chance(share) {
+				ways = append(ways, way)
+			}
+		}
+	}
+	c.while(Partitioned, func(by int) {
+		for _, way := range ways {
+			c.cut[way] += by
+		}
+		for _, p := range slices.Clone(c.pipes) {
+			c.flow(p)
+		}
+	})
+}
+
+// troubleDisk makes a disk slow, or full.
+func (c *clusterRun) troubleDisk(n *node) {
+	if disk := n.w.Disk; c.w.Chance(0.5) {
+		c.while(Squeezed, func(by int) { disk.SetCapacity(max(int64(by), 0) * (disk.Used() + 1)) })
+		return
+	}
+	slower := c.upTo(100 * time.Millisecond)
+	c.while(Hiccups, func(by int) { n.w.Pace.Disk += time.Duration(by) * slower })
+}
+
+// reassign gives a partition other replicas, or calls that off.
+func (c *clusterRun) reassign(p *modelPart) {
+	to := raftmeta.Target{Of: p.tp}
+	if slices.ContainsFunc(c.nodes, func(n *node) bool { return n.lossy }) {
+		return
+	}
+	if !c.list.last().Partition(p.tp).Reassigning() || c.w.Chance(0.5) {
+		for _, i := range c.rng.Perm(len(c.nodes))[:2+c.rng.IntN(2)] {
+			to.Replicas = append(to.Replicas, c.nodes[i].id)
+		}
+	}
+	c.w.Tally[Reassigned]++
+	c.list.agree(raftmeta.Reassign{Partitions: []raftmeta.Target{to}})
+}

@@ -1,0 +1,169 @@
+package raftmeta
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"millrace/protocol"
+)
+
+// story is a cluster with one partition on brokers 1, 2, 3, of which two have to be in sync.
+type story struct {
+	t      *testing.T
+	m      *Image
+	starts uint64
+}
+
+var theOne = protocol.TopicPartition{Topic: protocol.TopicID{1}}
+
+func newStory(t *testing.T) *story {
+	s := &story{t: t, m: Empty()}
+	s.do(SetFeatures{[]Feature{{Rules, 1}}})
+	for _, step := range strings.Fields("start1 start2 start3 start4 up1 up2 up3 up4") {
+		s.step(step)
+	}
+	s.do(CreateTopics{[]NewTopic{{theOne.Topic, "t", [][]protocol.NodeID{{1, 2, 3}}, []Config{{MinInSync, "2"}}}}})
+	return s
+}
+
+func (s *story) do(c Command) protocol.Code {
+	var out Outcome
+	s.m, out = Suppose(s.m, c)
+	return out.Code()
+}
+
+func (s *story) member(id protocol.NodeID) Member {
+	if b := s.m.Broker(id); b != nil {
+		return Member{id, b.Epoch}
+	}
+	return Member{id, -1}
+}
+
+func (s *story) register(id protocol.NodeID) Register {
+	s.starts++
+	k := Broker{ID: id, Identity: Identity{Directory: [16]byte{1}, Starts: s.starts}, Supports: []FeatureRange{{Rules, 0, 1}}}
+	binary.BigEndian.PutUint64(k.Incarnation[:], s.starts)
+	return Register{k, true}
+}
+
+// step does what a word says to the brokers whose digits follow it.
+func (s *story) step(text string) protocol.Code {
+	verb := strings.TrimRight(text, "1234")
+	var ids []protocol.NodeID
+	var who []Member
+	for _, r := range text[len(verb):] {
+		ids, who = append(ids, r-'0'), append(who, s.member(r-'0'))
+	}
+	switch p := s.m.Partition(theOne); verb {
+	case "start", "lossy":
+		return s.do(Register{s.register(ids[0]).Broker, verb == "start"})
+	case "up", "down", "leave":
+		return s.do(BrokerState{map[string]State{"down": Fenced, "leave": ShuttingDown}[verb], who})
+	case "isr":
+		return s.do(AlterPartition{s.member(p.Leader), []InSync{{theOne, p.LeaderEpoch, p.PartitionEpoch, who}}})
+	case "to":
+		return s.do(Reassign{Partitions: []Target{{theOne, ids}}})
+	case "damaged":
+		return s.do(Resign{who[0], theOne, true})
+	case "forget":
+		return s.do(Unregister{ids[0]})
+	case "min":
+		return s.do(SetConfigs{[]ResourceEdits{{Resource: Resource{ResourceTopic, "t"},
+			Edits: []ConfigEdit{{Name: MinInSync, Value: fmt.Sprint(ids[0])}}}}})
+	}
+	return s.do(ElectLeaders{verb == "unclean", []protocol.TopicPartition{theOne}})
+}
+
+func TestStories(t *testing.T) {
+	for steps, want := range map[string]string{ // leader@epoch, replicas, ISR, ELR, last known, unclean, the last code
+		"down2":                           "1@0 [1 2 3] [1 3] [] [] 0 0",
+		"down1 up1 isr123 prefer":         "1@2 [1 2 3] [1 2 3] [] [] 0 0",
+		"down1 isr123":                    "2@1 [1 2 3] [2 3] [] [] 0 107",
+		"down3 down2 down1 up3":           "-1@1 [1 2 3] [] [1 2] [] 0 0",
+		"down3 down2 lossy1 up1":          "-1@1 [1 2 3] [] [2] [1] 0 0",
+		"down3 down2 lossy1 up1 up2":      "2@2 [1 2 3] [2] [] [1] 0 0",
+		"down1 down2 lossy3 up13 unclean": "3@4 [1 2 3] [3] [] [] 4 0",
+		"down123 start2 up2":              "2@2 [1 2 3] [2] [1 3] [] 0 0",
+		"isr1 min1":                       "1@0 [1 2 3] [1] [] [] 0 0",
+		"leave1":                          "2@1 [1 2 3] [2 3] [] [] 0 0",
+		"isr1 leave1":                     "1@0 [1 2 3] [1] [2 3] [] 0 0",
+		"isr1 leave1 isr12":               "2@1 [1 2 3] [2] [1 3] [] 0 0",
+		"isr12 damaged1":                  "2@1 [1 2 3] [2] [] [1] 0 0",
+		"isr1 damaged1":                   "1@0 [1 2 3] [1] [2 3] [] 0 83",
+		"to423":                           "1@0 [4 2 3 1] [1 2 3] [] [] 0 0",
+		"to423 isr1234":                   "4@1 [4 2 3] [4 2 3] [] [] 0 0",
+		"to423 to":                        "1@1 [2 3 1] [1 2 3] [] [] 0 0",
+	} {
+		s, code := newStory(t), protocol.None
+		for _, step := range strings.Fields(steps) {
+			code = s.step(step)
+		}
+		p := s.m.Partition(theOne)
+		got := fmt.Sprintf("%d@%d %v %v %v %v %d %d", p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, p.ELR, p.LastKnownELR, p.Unclean, code)
+		if got != want {
+			t.Errorf("%s: %s, want %s", steps, got, want)
+		}
+	}
+}
+
+func TestRegistrationsRefused(t *testing.T) {
+	for code, change := range map[protocol.Code]func(*Broker){
+		protocol.DuplicateBrokerRegistration: func(k *Broker) { k.Directory[1]++ },
+		protocol.StaleBrokerEpoch:            func(k *Broker) { k.Starts = 1 },
+		protocol.UnsupportedVersion:          func(k *Broker) { k.Supports = nil },
+	} {
+		s := newStory(t)
+		c := s.register(2)
+		if change(&c.Broker); s.do(c) != code || !s.m.Broker(2).Active() {
+			t.Errorf("not refused with %v", code)
+		}
+	}
+	if code := newStory(t).do(SetFeatures{[]Feature{{Rules, 2}}}); code != protocol.InvalidUpdateVersion {
+		t.Errorf("a level that no broker has: %v", code)
+	}
+}
+
+// A million commands, with a commit after each one that allows it: who may be elected has them all (I7).
+func TestRandomCommands(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	verbs := strings.Fields("start lossy up up up down leave isr isr isr isr to to damaged forget min prefer unclean")
+	for range 5000 {
+		s, whole, steps := newStory(t), []protocol.NodeID{1, 2, 3}, ""
+		for range 200 {
+			verb, order := verbs[rng.IntN(len(verbs))], rng.Perm(4)
+			step, was := verb, *s.m.Partition(theOne)
+			for _, i := range order[:1+rng.IntN(3)] {
+				step += string(rune('1' + i))
+			}
+			if verb == "to" && rng.IntN(3) == 0 {
+				step = verb
+			}
+			taken := s.step(step) == protocol.None
+			p := s.m.Partition(theOne)
+			switch steps += " " + step; {
+			case p.Unclean != was.Unclean:
+				whole = p.ISR
+			case taken && verb == "isr":
+				whole = slices.Concat(whole, p.ISR)
+			case taken && (verb == "lossy" || verb == "damaged"):
+				whole = without(whole, protocol.NodeID(order[0]+1))
+			}
+			whole = among(whole, p.Replicas)
+			if len(without(slices.Concat(p.ISR, p.ELR), whole...)) > 0 || len(among(p.ISR, p.ELR)) > 0 ||
+				slices.Contains(p.ISR, p.Leader) != (len(p.ISR) > 0) || p.Leader != was.Leader && p.LeaderEpoch == was.LeaderEpoch ||
+				p.Unclean != was.Unclean && verb != "unclean" && len(p.Replicas) > 1 {
+				t.Fatalf("after%s:\n%+v\n%+v, whole %v", steps, was, p, whole)
+			}
+			if len(p.ISR) >= s.m.Policy(s.m.Topic("t")).Min(p) {
+				whole = p.ISR
+			}
+		}
+		if m, err := DecodeImage(EncodeImage(s.m)); err != nil || fmt.Sprint(m.Partition(theOne), m.brokers) != fmt.Sprint(s.m.Partition(theOne), s.m.brokers) {
+			t.Fatalf("a snapshot differs: %v", err)
+		}
+	}
+}

@@ -1,0 +1,127 @@
+package controller
+
+import (
+	"slices"
+	"time"
+
+	"millrace/internal/clock"
+	"millrace/protocol"
+	"millrace/raftmeta"
+)
+
+// Options are named as Kafka's server properties.
+type Options struct {
+	Node      protocol.NodeID
+	Session   time.Duration // broker.session.timeout.ms
+	Rebalance time.Duration // leader.imbalance.check.interval.seconds; 0: never
+}
+
+// electionsMax is how many preferred leaders one command asks for, as in Kafka.
+const electionsMax = 1000
+
+// Controller lasts for one term of the quorum's leader.
+type Controller struct {
+	o         Options
+	sessions  map[protocol.NodeID]*session
+	rebalance clock.Instant
+}
+
+// session is one start of a broker.
+type session struct {
+	epoch  int64
+	until  clock.Instant
+	heard  bool
+	index  uint64        // of its image
+	target uint64        // which it has to reach
+	by     clock.Instant // then
+}
+
+// New gives all brokers a session's time to be heard.
+func New(o Options, now clock.Instant) *Controller {
+	return &Controller{o: o, sessions: map[protocol.NodeID]*session{}, rebalance: now.Add(o.Rebalance)}
+}
+
+func (c *Controller) session(now clock.Instant, b *raftmeta.Broker) *session {
+	s := c.sessions[b.ID]
+	if s == nil || s.epoch != b.Epoch {
+		s = &session{epoch: b.Epoch, until: now.Add(c.o.Session)}
+		c.sessions[b.ID] = s
+	}
+	return s
+}
+
+// Heartbeat renews a session, unless the broker does not follow the metadata: it would lead nothing that it is given.
+func (c *Controller) Heartbeat(now clock.Instant, m *raftmeta.Image, h raftmeta.Heartbeat) raftmeta.Lease {
+	lease := raftmeta.Lease{Controller: c.o.Node}
+	if !m.Current(h.Broker) {
+		return lease
+	}
+	b := m.Broker(h.Broker.ID)
+	s := c.session(now, b)
+	if s.index = max(s.index, h.Index); s.index >= s.target {
+		s.target, s.by = m.Index(), now.Add(c.o.Session)
+	}
+	if now < s.by && (!b.Fenced || h.Index >= b.Changed) {
+		s.heard, s.until, lease.For = true, now.Add(c.o.Session), c.o.Session
+	}
+	if b.ShuttingDown {
+		lease.Slowest = m.Index()
+		for i := range m.Brokers() {
+			if other := &m.Brokers()[i]; other.Active() {
+				lease.Slowest = min(lease.Slowest, c.session(now, other).index)
+			}
+		}
+	}
+	return lease
+}
+
+// Suspect shortens a session, to nothing when the broker's process is known to be gone.
+func (c *Controller) Suspect(now clock.Instant, m *raftmeta.Image, who raftmeta.Member, left time.Duration) {
+	if m.Current(who) {
+		s := c.session(now, m.Broker(who.ID))
+		s.until = min(s.until, now.Add(left))
+	}
+}
+
+// Step says what is to be proposed. Who calls it again before that is decided is told again.
+func (c *Controller) Step(now clock.Instant, m *raftmeta.Image) (commands []raftmeta.Command) {
+	fence, unfence := raftmeta.BrokerState{State: raftmeta.Fenced}, raftmeta.BrokerState{State: raftmeta.Unfenced}
+	for i := range m.Brokers() {
+		b := &m.Brokers()[i]
+		s, who := c.session(now, b), raftmeta.Member{ID: b.ID, Epoch: b.Epoch}
+		switch lives := now < s.until; {
+		case !lives && !b.Fenced:
+			fence.Brokers = append(fence.Brokers, who)
+		case lives && b.Fenced && !b.ShuttingDown && s.heard && s.index >= b.Changed: // I2
+			unfence.Brokers = append(unfence.Brokers, who)
+		}
+	}
+	for _, cmd := range []raftmeta.BrokerState{unfence, fence} {
+		if len(cmd.Brokers) > 0 {
+			commands = append(commands, cmd)
+		}
+	}
+	if c.o.Rebalance > 0 && now >= c.rebalance {
+		list := displaced(m)
+		if len(list) < electionsMax {
+			c.rebalance = now.Add(c.o.Rebalance)
+		}
+		if len(list) > 0 {
+			commands = append(commands, raftmeta.ElectLeaders{Partitions: list})
+		}
+	}
+	return commands
+}
+
+// displaced are partitions whose preferred leader could lead, and does not.
+func displaced(m *raftmeta.Image) (list []protocol.TopicPartition) {
+	for _, t := range m.Topics() {
+		for i := 0; i < len(t.Partitions) && len(list) < electionsMax; i++ {
+			p := &t.Partitions[i]
+			if first := p.Replicas[0]; p.Leader != first && slices.Contains(p.ISR, first) && m.Broker(first).Active() {
+				list = append(list, protocol.TopicPartition{Topic: t.ID, Partition: int32(i)})
+			}
+		}
+	}
+	return list
+}

@@ -1,0 +1,114 @@
+package controller
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"millrace/internal/clock"
+	"millrace/protocol"
+	"millrace/raftmeta"
+)
+
+type fleet struct {
+	t   testing.TB
+	m   *raftmeta.Image
+	c   *Controller
+	now clock.Instant
+}
+
+func (f *fleet) do(cmd raftmeta.Command) {
+	var out raftmeta.Outcome
+	if f.m, out = raftmeta.Suppose(f.m, cmd); out.Code() != protocol.None {
+		f.t.Fatalf("%T: %v", cmd, out.Code())
+	}
+}
+
+// pass lets time go by, in which brokers say what index has for them; nothing for 0.
+func (f *fleet) pass(d time.Duration, index func(b *raftmeta.Broker) uint64) {
+	for until := f.now.Add(d); f.now < until; f.now = f.now.Add(300 * time.Millisecond) {
+		for _, b := range f.m.Brokers() {
+			if i := index(&b); i > 0 {
+				f.c.Heartbeat(f.now, f.m, raftmeta.Heartbeat{Broker: raftmeta.Member{ID: b.ID, Epoch: b.Epoch}, Index: i})
+			}
+		}
+		for _, cmd := range f.c.Step(f.now, f.m) {
+			f.do(cmd)
+		}
+	}
+}
+
+func (f *fleet) current(*raftmeta.Broker) uint64 { return f.m.Index() }
+
+func newFleet(t testing.TB, brokers, topics, partitions int) *fleet {
+	f := &fleet{t: t, m: raftmeta.Empty(), c: New(Options{Session: 3 * time.Second, Rebalance: time.Minute}, 0)}
+	f.do(raftmeta.SetFeatures{Features: []raftmeta.Feature{{Name: raftmeta.Rules, Level: 1}}})
+	for id := range protocol.NodeID(brokers) {
+		f.do(raftmeta.Register{Broker: raftmeta.Broker{ID: id, Rack: fmt.Sprint("rack-", id%4),
+			Supports: []raftmeta.FeatureRange{{Name: raftmeta.Rules, Max: 1}}}})
+	}
+	f.pass(time.Second, f.current)
+	for i := range topics {
+		replicas, _ := raftmeta.Assign(f.m, partitions, 3)
+		f.do(raftmeta.CreateTopics{Topics: []raftmeta.NewTopic{{ID: protocol.TopicID{1, byte(i)}, Name: fmt.Sprint(i), Replicas: replicas}}})
+	}
+	return f
+}
+
+func TestThousandBrokersLoseARack(t *testing.T) {
+	f := newFleet(t, 1000, 200, 1000)
+	before, began := f.m.Index(), time.Now()
+	f.pass(3300*time.Millisecond, func(b *raftmeta.Broker) uint64 {
+		if b.Rack == "rack-2" {
+			return 0
+		}
+		return f.m.Index()
+	})
+	t.Logf("250 brokers fenced, of 200 000 partitions, in %v", time.Since(began))
+	leads := map[protocol.NodeID]int{}
+	for _, topic := range f.m.Topics() {
+		for _, p := range topic.Partitions {
+			if leads[p.Leader]++; len(p.ISR) < 2 || !f.m.Broker(p.Leader).Active() {
+				t.Fatalf("%+v", p)
+			}
+		}
+	}
+	if most := slices.Max(slices.Collect(maps.Values(leads))); f.m.Index() != before+1 || len(leads) != 750 || most > 320 {
+		t.Errorf("%d commands; %d leaders, of %d partitions at most", f.m.Index()-before, len(leads), most)
+	}
+}
+
+func BenchmarkSnapshotOf200000Partitions(b *testing.B) {
+	snapshot := raftmeta.EncodeImage(newFleet(b, 1000, 200, 1000).m)
+	for b.Loop() {
+		if m, err := raftmeta.DecodeImage(snapshot); err != nil || m.PartitionCount() != 200_000 {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric(float64(len(snapshot)), "bytes")
+}
+
+func TestStuckImageAndPreferredLeaders(t *testing.T) {
+	f := newFleet(t, 3, 1, 1)
+	stuck, tp := f.m.Index()-1, protocol.TopicPartition{Topic: protocol.TopicID{1}}
+	f.pass(10*time.Second, func(b *raftmeta.Broker) uint64 {
+		if b.ID == 0 {
+			return stuck
+		}
+		return f.m.Index()
+	})
+	if p := f.m.Partition(tp); !f.m.Broker(0).Fenced || p.Leader != 1 {
+		t.Fatalf("a broker that does not follow the metadata: %+v", p)
+	}
+	f.pass(time.Second, f.current)
+	var all []raftmeta.Member
+	for _, b := range f.m.Brokers() {
+		all = append(all, raftmeta.Member{ID: b.ID, Epoch: b.Epoch})
+	}
+	f.do(raftmeta.AlterPartition{Leader: all[1], Partitions: []raftmeta.InSync{{Of: tp, LeaderEpoch: 1, PartitionEpoch: 1, ISR: all}}})
+	if f.pass(time.Minute, f.current); f.m.Partition(tp).Leader != 0 {
+		t.Fatalf("%+v", f.m.Partition(tp))
+	}
+}

@@ -1,0 +1,277 @@
+package hraft
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"millrace/bench/process"
+	"millrace/internal/parallel"
+	"millrace/protocol"
+	"millrace/raftmeta"
+)
+
+var leaderKills = flag.Int("kills", 20, "of the quorum's leader in TestLeaderKills")
+
+// trio are members in this process, with real sockets and files.
+type trio struct {
+	t     *testing.T
+	o     [3]Options
+	c     [3]Cluster
+	nodes [3]atomic.Pointer[Node]
+}
+
+func newTrio(t *testing.T) *trio {
+	r := &trio{t: t}
+	var peers []string
+	for i := range 3 {
+		peers = append(peers, fmt.Sprintf("127.0.0.%d:%d", i+1, process.FreePort()))
+	}
+	for i := range 3 {
+		r.o[i] = Options{Dir: t.TempDir(), Node: protocol.NodeID(i + 1), Trailing: 4, Log: slog.New(slog.DiscardHandler),
+			OnFatal: func(err error) { t.Error(err) }}
+		r.c[i] = Cluster{Address: peers[i], Peers: peers, Secret: []byte("secret"), Timeout: 300 * time.Millisecond}
+		t.Cleanup(func() { r.kill(i) })
+	}
+	return r
+}
+
+func (r *trio) try(i int, patience time.Duration) (err error) {
+	c := r.c[i]
+	if c.Listener, err = net.Listen("tcp", c.Address); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+	defer cancel()
+	n, err := Join(ctx, r.o[i], c)
+	r.nodes[i].Store(n)
+	return err
+}
+
+func (r *trio) start(which ...int) *trio {
+	r.t.Helper()
+	if err := parallel.Do(len(which), 3, func(i int) error { return r.try(which[i], time.Minute) }); err != nil {
+		r.t.Fatal(err)
+	}
+	return r
+}
+
+// kill ends a member without a word to the others. What kill -9 does to its files is kill_test.go's.
+func (r *trio) kill(i int) {
+	if n := r.nodes[i].Swap(nil); n != nil {
+		n.end()
+		_ = n.Close()
+	}
+}
+
+func (r *trio) until(what string, is func() bool) {
+	r.t.Helper()
+	for late := time.Now().Add(time.Minute); !is(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(late) {
+			r.t.Fatalf("never: %s", what)
+		}
+	}
+}
+
+func (r *trio) leader() (i int) {
+	r.until("a leader", func() bool {
+		i = (i + 1) % 3
+		n := r.nodes[i].Load()
+		return n != nil && n.inOffice()
+	})
+	return i
+}
+
+func proposed(n *Node, cmd raftmeta.Command) bool {
+	done := make(chan bool, 1)
+	n.Propose(cmd, func(o raftmeta.Outcome, err error) { done <- err == nil && o.Code() == protocol.None })
+	return <-done
+}
+
+func (r *trio) agree(cmd raftmeta.Command) {
+	r.t.Helper()
+	r.until("agreement", func() bool { return proposed(r.nodes[r.leader()].Load(), cmd) })
+}
+
+func (r *trio) same() *raftmeta.Image {
+	r.t.Helper()
+	r.agree(raftmeta.SetFeatures{})
+	of := func(i int) string { return string(raftmeta.EncodeImage(r.nodes[i].Load().Image())) }
+	r.until("equal images", func() bool { return of(0) == of(1) && of(1) == of(2) })
+	return r.nodes[0].Load().Image()
+}
+
+func TestLeaderKills(t *testing.T) {
+	r := newTrio(t).start(0, 1, 2)
+	r.agree(raftmeta.RegisterBroker{ID: 1})
+	var exists sync.Map // as it was acknowledged
+	var count atomic.Int64
+	var load sync.WaitGroup
+	ctx, stop := context.WithCancel(t.Context())
+	for i := range 3 {
+		load.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+				n, id := r.nodes[i].Load(), randomID()
+				if n == nil || !proposed(n, raftmeta.CreateTopics{Topics: []raftmeta.NewTopic{{ID: id, Name: id.String(), Replicas: [][]protocol.NodeID{{1}}}}}) {
+					continue
+				}
+				if stays := count.Add(1)%2 == 0; stays || proposed(n, raftmeta.DeleteTopics{IDs: []protocol.TopicID{id}}) {
+					exists.Store(id, stays)
+				}
+			}
+		})
+	}
+	for round := range *leaderKills {
+		i, before := r.leader(), count.Load()
+		r.kill(i)
+		r.until("progress", func() bool { return count.Load() > before+10 })
+		if round%3 == 0 {
+			_ = r.nodes[r.leader()].Load().run.Load().Snapshot()
+		}
+		r.start(i)
+	}
+	stop()
+	load.Wait()
+	m := r.same()
+	for id, stays := range exists.Range {
+		if (m.TopicByID(id.(protocol.TopicID)) != nil) != stays {
+			t.Errorf("topic %v should exist: %v", id, stays)
+		}
+	}
+	t.Logf("%d kills, %d topics", *leaderKills, count.Load())
+}
+
+// A leader appends what nobody gets, up to before, at or behind where the others then have a snapshot.
+func TestSnapshotOverDivergedLog(t *testing.T) {
+	for _, beyond := range []int{-5, 0, 50} {
+		r := newTrio(t).start(0, 1, 2)
+		r.same()
+		r.kill(0)
+		for range 20 {
+			r.agree(raftmeta.SetFeatures{})
+		}
+		for _, i := range []int{1, 2} {
+			r.kill(i) // for another term
+			r.start(i)
+		}
+		r.agree(raftmeta.SetFeatures{})
+		for _, i := range []int{1, 2} {
+			if err := r.nodes[i].Load().run.Load().Snapshot(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r.diverge(0, uint64(int(r.nodes[r.leader()].Load().run.Load().log.newest.Load().Index)+beyond))
+		r.start(0)
+		r.kill(r.leader())
+		r.agree(raftmeta.SetFeatures{}) // it counts for the majority
+		for i := range 3 {
+			r.kill(i)
+		}
+		if m := r.start(0, 1, 2).same(); m.NextProducerID() != 0 {
+			t.Errorf("%d: what was never agreed is applied", beyond)
+		}
+	}
+}
+
+func (r *trio) diverge(i int, to uint64) {
+	o := r.o[i]
+	o.defaults()
+	l := newLatch(o.OnFatal)
+	st, err := openGuarded(o, l)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	defer st.Close()
+	var e raft.Log
+	log := logStore{st, l}
+	last, _ := st.LastIndex()
+	_ = log.GetLog(last, &e) // failures go to OnFatal
+	e.Data, _ = raftmeta.Encode(raftmeta.AllocateProducerIDs{Count: 1})
+	for e.Index, e.Type = last+1, raft.LogCommand; e.Index <= to; e.Index++ {
+		_ = log.StoreLog(&e)
+	}
+}
+
+func TestNoClusterWithoutAll(t *testing.T) {
+	for want, spoil := range map[string]func(r *trio){
+		"refused":      func(r *trio) { r.c[2].Address = "127.0.0.1:0" },
+		"same secret":  func(r *trio) { r.c[2].Secret = []byte("another") },
+		"other peers":  func(r *trio) { r.c[2].Peers = r.c[2].Peers[1:] },
+		"same node id": func(r *trio) { r.o[2].Node = 1 },
+	} {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			r := newTrio(t)
+			spoil(r)
+			var wg sync.WaitGroup
+			for i := range 3 {
+				wg.Go(func() {
+					if err := r.try(i, time.Duration(2+min(i, 1))*time.Second); err == nil || i == 0 && !strings.Contains(err.Error(), want) {
+						t.Errorf("node %d: %v", i+1, err)
+					}
+				})
+			}
+			wg.Wait()
+		})
+	}
+}
+
+func TestDisks(t *testing.T) {
+	r := newTrio(t).start(0, 1, 2)
+	refused := func(dir, want string) {
+		t.Helper()
+		r.o[2].Dir = dir
+		if err := r.try(2, time.Minute); err == nil || !strings.Contains(err.Error(), want) {
+			t.Fatalf("want %q: %v", want, err)
+		}
+	}
+	own, old := r.o[2].Dir, t.TempDir()
+	r.kill(2)
+	if err := os.CopyFS(old, os.DirFS(own)); err != nil {
+		t.Fatal(err)
+	}
+	_, id := r.start(2).nodes[2].Load().Self()
+	r.agree(raftmeta.Register{Broker: raftmeta.Broker{ID: 3, Identity: id}})
+	r.same()
+	r.kill(2)
+	r.kill(1)
+	refused(old, "old copy")
+	refused(old, "old copy")
+	refused(r.o[1].Dir, "belongs to node 2")
+	if _, err := Open(Options{Dir: own, Node: 3}); !errors.Is(err, ErrMember) {
+		t.Fatalf("without peers: %v", err)
+	}
+	r.o[2].Dir = t.TempDir()
+	if err := r.try(2, 2*time.Second); err == nil {
+		t.Fatal("an emptied disk makes a majority")
+	}
+	r.start(1, 2).same()
+	if n := r.nodes[2].Load(); slices.Contains(n.voters(), n.server().ID) {
+		t.Fatal("an emptied disk has a vote")
+	}
+}
+
+func TestStalledLog(t *testing.T) {
+	fatal := make(chan error, 1)
+	l := newLatch(func(err error) { fatal <- err })
+	l.patience = 50 * time.Millisecond
+	err := l.write("log append", func() error {
+		<-fatal // comes while the write hangs
+		return nil
+	})
+	if !errors.Is(err, ErrPoisoned) {
+		t.Fatal(err)
+	}
+}
