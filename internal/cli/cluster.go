@@ -12,8 +12,9 @@ import (
 )
 
 func clusterCommand(a *app) *cobra.Command {
-	return Noun("cluster", "Show brokers, health, disk use and API versions",
-		clusterInfo(a), clusterHealth(a), clusterLogDirs(a), clusterVersions(a), clusterCores(a), clusterMove(a))
+	return Noun("cluster", "Show brokers, health and disk use; move replicas and votes",
+		clusterInfo(a), clusterHealth(a), clusterLogDirs(a), clusterVersions(a), clusterCores(a), clusterMove(a),
+		clusterStatus(a), clusterBalance(a), clusterDrain(a), clusterVoters(a), clusterUnregister(a))
 }
 
 type brokerRow struct {

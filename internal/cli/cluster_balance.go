@@ -1,0 +1,206 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/internal/cli/balance"
+)
+
+// mover plans reassignments, and carries them out.
+type mover struct {
+	*app
+	execute  bool
+	throttle int64
+	least    int
+	progress io.Writer
+}
+
+func (m *mover) command(cmd *cobra.Command, run func(ctx context.Context, args []string) error) *cobra.Command {
+	cmd.Long = cmd.Short + ".\nIt shows the plan; with --execute it carries that out and waits. " +
+		"Ctrl-C ends the wait, not the moves."
+	cmd.Flags().BoolVar(&m.execute, "execute", false, "carry the plan out")
+	cmd.Flags().Int64Var(&m.throttle, "throttle", 0, "bytes a second that each broker copies meanwhile (0: no limit)")
+	return m.open(cmd, func(ctx context.Context, args []string) error {
+		defer m.close()
+		m.progress = cmd.ErrOrStderr()
+		return run(ctx, args)
+	})
+}
+
+func clusterBalance(a *app) *cobra.Command {
+	m := &mover{app: a}
+	cmd := &cobra.Command{Use: "balance", Short: "Even out replicas, bytes and leaders over the brokers"}
+	cmd.Flags().IntVar(&m.least, "replicas", 0, "add replicas to partitions that have fewer")
+	return m.command(cmd, func(ctx context.Context, _ []string) error { return m.run(ctx, -1) })
+}
+
+func clusterDrain(a *app) *cobra.Command {
+	m := &mover{app: a}
+	cmd := &cobra.Command{Use: "drain NODE", Short: "Move all replicas away from a broker"}
+	return m.command(cmd, func(ctx context.Context, args []string) error {
+		id, err := nodeID(args[0])
+		if err != nil {
+			return err
+		}
+		return m.run(ctx, id)
+	})
+}
+
+// run drains a broker, or balances all for −1.
+func (m *mover) run(ctx context.Context, drained int32) error {
+	if n, err := m.moving(ctx); err != nil {
+		return err
+	} else if n > 0 {
+		return Failed("%d partitions are being reassigned: wait for them", n)
+	}
+	l, err := m.layout(ctx)
+	if err != nil {
+		return err
+	}
+	moves, err := m.plan(l, drained)
+	if err != nil {
+		return err
+	}
+	t, bytes := newTable("", "TOPIC", "PARTITION", "FROM", "TO", "BYTES-TO-COPY"), int64(0)
+	for _, p := range moves {
+		t.row(p.Topic, p.Index, p.From, p.To, p.Moved())
+		bytes += p.Moved()
+	}
+	fmt.Fprintf(m.progress, "%d partitions change, %d bytes are to be copied\n", len(moves), bytes)
+	if err := m.show(moves, t); err != nil || !m.execute {
+		fmt.Fprintln(m.progress, "nothing was done: --execute does it")
+		return err
+	}
+	for _, step := range []func() error{
+		func() error { return m.limit(ctx, l, moves, kmsg.IncrementalAlterConfigOpSet) },
+		func() error { return m.reassign(ctx, moves) },
+		func() error { return m.await(ctx, len(moves)) },
+		func() error { return m.limit(ctx, l, moves, kmsg.IncrementalAlterConfigOpDelete) },
+	} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	_, err = ask[*kmsg.ElectLeadersResponse](ctx, m.app, &kmsg.ElectLeadersRequest{TimeoutMillis: m.millis()})
+	return err
+}
+
+func (m *mover) plan(l *layout, drained int32) ([]*balance.Partition, error) {
+	var brokers []balance.Broker
+	for _, b := range l.Brokers {
+		switch {
+		case b.ID == drained || b.Fenced && b.Replicas == 0:
+		case b.Fenced:
+			return nil, Failed("broker %d is fenced: start it, drain it, or unregister it first", b.ID)
+		default:
+			brokers = append(brokers, balance.Broker{ID: b.ID, Rack: b.Rack})
+		}
+	}
+	plan, err := balance.Place(brokers, l.parts, m.least)
+	if err != nil {
+		return nil, Failed("%w: add a broker first", err)
+	}
+	if drained < 0 {
+		plan.Replicas()
+	}
+	plan.Leaders()
+	same := func(p *balance.Partition) bool { return slices.Equal(p.From, p.To) }
+	return slices.DeleteFunc(append([]*balance.Partition{}, l.parts...), same), nil
+}
+
+// limit sets Kafka's throttles, or deletes them.
+func (m *mover) limit(
+	ctx context.Context, l *layout, moves []*balance.Partition, op kmsg.IncrementalAlterConfigOp,
+) error {
+	if m.throttle <= 0 {
+		return nil
+	}
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	add := func(kind kmsg.ConfigResourceType, of, name, value string) {
+		req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
+			ResourceType: kind, ResourceName: of, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+				{Name: "leader.replication.throttled." + name, Op: op, Value: &value},
+				{Name: "follower.replication.throttled." + name, Op: op, Value: &value}}})
+	}
+	for _, b := range l.Brokers {
+		if !b.Fenced {
+			add(kmsg.ConfigResourceTypeBroker, fmt.Sprint(b.ID), "rate", fmt.Sprint(m.throttle))
+		}
+	}
+	for i, p := range moves {
+		if i == 0 || p.Topic != moves[i-1].Topic {
+			add(kmsg.ConfigResourceTypeTopic, p.Topic, "replicas", "*")
+		}
+	}
+	resp, err := ask[*kmsg.IncrementalAlterConfigsResponse](ctx, m.app, req)
+	for i := 0; err == nil && i < len(resp.Resources); i++ {
+		if r := resp.Resources[i]; r.ErrorCode != 0 {
+			err = refused("the throttle of "+r.ResourceName, r.ErrorCode, r.ErrorMessage)
+		}
+	}
+	return err
+}
+
+func (m *mover) reassign(ctx context.Context, moves []*balance.Partition) error {
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	for i, p := range moves {
+		if i == 0 || p.Topic != moves[i-1].Topic {
+			req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: p.Topic})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions,
+			kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: p.Index, Replicas: p.To})
+	}
+	resp, err := ask[*kmsg.AlterPartitionAssignmentsResponse](ctx, m.app, req)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode != 0 {
+				return refused(fmt.Sprint(t.Topic, "/", p.Partition), p.ErrorCode, p.ErrorMessage)
+			}
+		}
+	}
+	return refused("the reassignment", resp.ErrorCode, resp.ErrorMessage)
+}
+
+// moving is how many partitions are being reassigned.
+func (m *mover) moving(ctx context.Context) (n int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, m.timeout)
+	defer cancel()
+	resp, err := ask[*kmsg.ListPartitionReassignmentsResponse](ctx, m.app,
+		kmsg.NewPtrListPartitionReassignmentsRequest())
+	if err != nil {
+		return 0, err
+	}
+	for _, t := range resp.Topics {
+		n += len(t.Partitions)
+	}
+	return n, refused("reassignments", resp.ErrorCode, resp.ErrorMessage)
+}
+
+func (m *mover) await(ctx context.Context, all int) error {
+	for left, began := -1, time.Now(); left != 0; {
+		select {
+		case <-ctx.Done():
+			return Failed("the moves go on, and a throttle stays set: see millrace cluster status")
+		case <-time.After(300 * time.Millisecond):
+		}
+		if n, err := m.moving(ctx); err != nil {
+			fmt.Fprintln(m.progress, err)
+		} else if n != left {
+			left = n
+			fmt.Fprintf(m.progress, "%d of %d partitions done after %v\n", all-n, all,
+				time.Since(began).Round(time.Second))
+		}
+	}
+	return nil
+}
