@@ -16,7 +16,7 @@ F ?= kill
 N ?= 100
 IO ?= both
 MIN ?= 10
-# make txn-check: how often the broker is killed.
+# make txn-check: how often the broker is killed; make chaos-cluster: how many runs.
 RUNS ?= 46
 # make sim: how many seeds; make sim-replay: which one; make mutants: how many at most.
 SEEDS ?= 1000
@@ -26,6 +26,7 @@ BUDGET ?= 1000
 FUZZTIME ?= 10s
 
 .DEFAULT_GOAL := help
+.PHONY: cluster chaos-cluster bench-failover bench-cluster
 .PHONY: help build run test picture lint compat compat-frameworks race cover fuzz sim sim-replay mutants chaos txn-check diff-kafka corrupt soak bench-produce bench-fetch bench-e2e bench-txn bench-groups bench-cold bench-memory bench-steady bench-validation bench-partitions bench-restart bench-kafka bench-engines clean
 
 help: ## show this list
@@ -37,6 +38,9 @@ build: ## build bin/millrace and bin/loadgen
 
 run: build ## build and start the broker: Kafka on 127.0.0.1:9092, admin on 127.0.0.1:9644, data in ./data
 	@exec ./bin/millrace serve $(ARGS)
+
+cluster: build ## start three brokers on this machine, and say how to use, kill and restart them
+	@go run ./bench/cluster up
 
 test: build ## format, vet, house rules, unit tests, simulation, commands of the pages, real Go clients
 	@bad=$$(gofmt -l $$(git ls-files '*.go' 2>/dev/null || find . -name '*.go')); \
@@ -92,6 +96,9 @@ chaos: build ## faults against the real broker: F=kill, power, eio, enospc, recr
 	$(if $(filter power,$(F)),go run ./test/chaos -f power -n 40 -io $(IO) -mutant)
 	$(if $(filter eio,$(F)),go run ./test/chaos -f eio -n 6 -fs ext4 -io $(IO) -mutant)
 
+chaos-cluster: build ## RUNS times 30 s of faults against three brokers in network namespaces (needs root and kcat)
+	go run ./test/chaos -f cluster -n $(RUNS) -io $(IO) -bin bin/millrace
+
 txn-check: ## transactions while the broker is killed RUNS times, in each of their states (IO=uring, epoll): none lost, torn, doubled or seen too early
 	go run ./test/txn -n $(RUNS) -io $(IO) -v
 
@@ -106,6 +113,13 @@ soak: build ## mixed load and clean restarts for MIN minutes: nothing is lost, n
 
 bench-produce bench-fetch bench-e2e bench-txn bench-cold bench-memory bench-steady: build ## beside a real Apache Kafka (KAFKA=0: without; BEFORE=another build of millrace)
 	go run ./bench $(@:bench-%=%)
+
+bench-failover: build ## for how long acks=all stops when a leader is killed, paused, cut off: N times each, KAFKA=3 for Kafka (needs root)
+	go run ./bench/cluster -n $(N) -kafka $(or $(KAFKA),3) failover
+
+bench-cluster: build ## three replicas beside three nodes of Apache Kafka (KAFKA=0: without); idle partitions; a large snapshot
+	go run ./bench/cluster -kafka $(or $(KAFKA),1) throughput
+	go test -run '^$$' -bench Snapshot ./raftmeta/controller
 
 bench-validation: build ## what produce.validation costs (BEFORE=another build of millrace)
 	go run ./bench validation

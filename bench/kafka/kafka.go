@@ -1,17 +1,21 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	_ "embed"
 	"errors"
 	"fmt"
-	"millrace/bench/process"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
+
+	"millrace/bench/process"
 )
 
 // Version is the release that pom.xml names.
@@ -84,8 +88,11 @@ type Options struct {
 	Port  int    // 0: a free one
 	Heap  string // as for -Xmx; "1g" when empty
 	Extra map[string]string
-	Wipe  bool          // format a new, empty log directory
-	Wait  time.Duration // until it answers; three minutes at least, for a machine that is busy
+	// Cluster is the id of the one that it is part of; Extra says the rest. "": it is alone.
+	Cluster string
+	Enter   []string      // words before its command, as of nsenter
+	Wipe    bool          // format a new, empty log directory
+	Wait    time.Duration // until it answers; three minutes at least, for a machine that is busy
 }
 
 // Broker is one running node.
@@ -96,6 +103,19 @@ type Broker struct {
 
 // Start formats (if asked or needed) and starts one node and waits until it answers.
 func (j *Jars) Start(ctx context.Context, o Options) (*Broker, error) {
+	b, err := j.Launch(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	if err := WaitPort(ctx, b.Addr, b.Done(), max(o.Wait, 3*time.Minute)); err != nil {
+		b.Kill()
+		return nil, fmt.Errorf("kafka: start: %w\n%s", err, b.Log())
+	}
+	return b, nil
+}
+
+// Launch is Start without the wait.
+func (j *Jars) Launch(ctx context.Context, o Options) (*Broker, error) {
 	if o.Heap == "" {
 		o.Heap = "1g"
 	}
@@ -115,11 +135,11 @@ func (j *Jars) Start(ctx context.Context, o Options) (*Broker, error) {
 		return nil, err
 	}
 	if _, err := os.Stat(filepath.Join(data, "meta.properties")); err != nil {
-		if err := j.format(ctx, conf); err != nil {
+		if err := j.format(ctx, conf, o.Cluster); err != nil {
 			return nil, err
 		}
 	}
-	return j.launch(ctx, o, conf)
+	return j.launch(o, conf)
 }
 
 // properties of a node. Files of deleted topics go after a second, not after a minute: the disk
@@ -149,12 +169,8 @@ log.segment.delete.delay.ms=1000
 	return b.String()
 }
 
-func (j *Jars) format(ctx context.Context, conf string) error {
-	out, err := j.Tool(ctx, "kafka.tools.StorageTool", "random-uuid").Output()
-	if err != nil {
-		return fmt.Errorf("kafka: random-uuid: %w", err)
-	}
-	id := strings.TrimSpace(string(out))
+func (j *Jars) format(ctx context.Context, conf, id string) error {
+	id = cmp.Or(id, NewClusterID())
 	format := j.Tool(ctx, "kafka.tools.StorageTool", "format", "-t", id, "-c", conf)
 	if out, err := format.CombinedOutput(); err != nil {
 		return fmt.Errorf("kafka: format: %w\n%s", err, out)
@@ -162,22 +178,20 @@ func (j *Jars) format(ctx context.Context, conf string) error {
 	return nil
 }
 
-func (j *Jars) launch(ctx context.Context, o Options, conf string) (*Broker, error) {
-	cmd := exec.Command("java", "-Xmx"+o.Heap, "-Xms"+o.Heap, "-server", "-XX:+UseG1GC",
+func (j *Jars) launch(o Options, conf string) (*Broker, error) {
+	words := append(slices.Clip(o.Enter), "java", "-Xmx"+o.Heap, "-Xms"+o.Heap, "-server", "-XX:+UseG1GC",
 		"-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
 		"-XX:+ExplicitGCInvokesConcurrent", "-Djava.awt.headless=true", j.Logging(),
 		"-cp", j.Classpath(), "kafka.Kafka", conf)
-	p, err := process.Start(cmd, filepath.Join(o.Dir, "kafka.log"))
+	p, err := process.Start(exec.Command(words[0], words[1:]...), filepath.Join(o.Dir, "kafka.log"))
 	if err != nil {
 		return nil, err
 	}
-	b := &Broker{Addr: fmt.Sprintf("127.0.0.1:%d", o.Port), Process: p}
-	if err := WaitPort(ctx, b.Addr, b.Done(), max(o.Wait, 3*time.Minute)); err != nil {
-		b.Kill()
-		return nil, fmt.Errorf("kafka: start: %w\n%s", err, b.Log())
-	}
-	return b, nil
+	return &Broker{Addr: fmt.Sprintf("127.0.0.1:%d", o.Port), Process: p}, nil
 }
+
+// NewClusterID is 16 random bytes in base64.
+func NewClusterID() string { return rand.Text()[:21] + "A" }
 
 // Stop asks the broker to end and waits; after 30 s it is killed.
 func (b *Broker) Stop() error {

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"millrace/bench/brokers"
 	"millrace/bench/process"
 	"millrace/test/checker"
 )
@@ -62,12 +63,13 @@ var faults = map[string]func(*trial, context.Context) error{
 	"eio":      (*trial).eio,
 	"soak":     (*trial).soak,
 	"recreate": (*trial).recreate,
+	"cluster":  (*trial).cluster,
 	"storm":    (*trial).storm,
 }
 
 func main() {
 	var o options
-	flag.StringVar(&o.fault, "f", "kill", "kill, power, eio, enospc, recreate, storm, soak")
+	flag.StringVar(&o.fault, "f", "kill", "kill, power, eio, enospc, recreate, storm, soak, cluster")
 	flag.IntVar(&o.rounds, "n", 20, "how often; soak: how many minutes")
 	flag.StringVar(&o.io, "io", "both", "uring, epoll, both in alternation")
 	flag.StringVar(&o.durability, "durability", "fsync", "fsync or write")
@@ -86,6 +88,11 @@ func main() {
 		(o.fs != "both" && makers[o.fs].program == "") {
 		flag.Usage()
 		os.Exit(2)
+	}
+	if o.fault == "cluster" {
+		if err := brokers.Isolate(); err != nil {
+			os.Exit(new(trial).conclude(fmt.Errorf("%w: %w", errSkipped, err)))
+		}
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	t, err := execute(ctx, o)

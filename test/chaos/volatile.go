@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -23,7 +24,8 @@ type volatileDisk struct {
 
 	bad     *badBlocks // nil: nothing fails
 	flushes int64
-	dropped int64 // blocks of the cache that a cut lost, in whole or in part
+	delay   atomic.Int64 // a flush waits so many ns, or until that is set to less
+	dropped int64        // blocks of the cache that a cut lost, in whole or in part
 }
 
 const (
@@ -104,6 +106,9 @@ func (d *volatileDisk) write(p []byte, off int64) unix.Errno {
 
 // flush takes the cache to the medium: what was written before is safe from now on.
 func (d *volatileDisk) flush() unix.Errno {
+	for began := time.Now(); int64(time.Since(began)) < d.delay.Load(); {
+		time.Sleep(time.Millisecond)
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.cut {
