@@ -21,7 +21,7 @@
 //	    space that was put aside (spare-N), and are refused before that is used up.
 //	I7  A cluster is founded only when all peers answer, name the same peers and have none; and then only by the one
 //	    with the lowest node id.
-//	I8  A vote is a data directory's. One that was emptied is another, and a copy from before its last start is refused.
+//	I8  A vote is a data directory's. One that was emptied is another; a copy from before its last start is refused.
 //
 // Log and stable store are raft-wal's (one fdatasync per batch of entries; term and vote in
 // its bolt file), snapshots raft's file store. raft-boltdb was measured beside it on ext4:

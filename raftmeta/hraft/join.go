@@ -181,7 +181,37 @@ func Recover(o Options) (*raftmeta.Image, error) {
 	if err != nil || m.Cluster == "" {
 		return nil, errors.Join(errors.New("hraft: the directory is of no member of a cluster"), err)
 	}
-	return alone(o, st, l, serverOf(m.Node, m.Directory))
+	self := serverOf(m.Node, m.Directory)
+	img, err := alone(o, st, l, self)
+	if err == nil {
+		err = fenceAll(o, st, l, img)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return alone(o, st, l, self)
+}
+
+// fenceAll writes behind the snapshot that all brokers stopped at once, which makes all in-sync replicas eligible.
+// Otherwise the survivor's restart would leave its partitions to the lost ones.
+func fenceAll(o Options, st *store, l *latch, img *raftmeta.Image) error {
+	fence := raftmeta.BrokerState{State: raftmeta.Fenced}
+	for _, b := range img.Brokers() {
+		fence.Brokers = append(fence.Brokers, raftmeta.Member{ID: b.ID, Epoch: b.Epoch})
+	}
+	data, err := raftmeta.Encode(fence)
+	if err != nil {
+		return err
+	}
+	log, err := openLog(o, logStore{st, l}, &logger{to: o.Log, name: "raft"})
+	if err != nil {
+		return err
+	}
+	snapshots, err := log.List()
+	if err != nil {
+		return err
+	}
+	return log.StoreLog(&raft.Log{Index: snapshots[0].Index + 1, Term: snapshots[0].Term, Data: data})
 }
 
 // survey greets all peers. The error tells of those that did not answer.
