@@ -142,13 +142,16 @@ func versions() *kversion.Versions {
 	return v
 }
 
+// ping keeps the first address that answers: the client would spend its retries on those that do not.
 func (a *app) ping(ctx context.Context, cl *kgo.Client) error {
 	var last error
-	for _, seed := range cl.SeedBrokers() {
+	for i, seed := range cl.SeedBrokers() {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.ClientSoftwareName, req.ClientSoftwareVersion = "millrace-cli", "1"
-		if _, last = seed.Request(ctx, req); last == nil {
+		if _, last = seed.Request(ctx, req); last == nil && len(a.brokers) == 1 {
 			return nil
+		} else if last == nil {
+			return cl.UpdateSeedBrokers(a.brokers[i])
 		}
 	}
 	return last
