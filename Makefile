@@ -26,7 +26,7 @@ BUDGET ?= 1000
 FUZZTIME ?= 10s
 
 .DEFAULT_GOAL := help
-.PHONY: cluster chaos-cluster bench-failover bench-cluster
+.PHONY: cluster compat-cluster chaos-cluster bench-failover bench-cluster
 .PHONY: help build run test picture lint compat compat-frameworks race cover fuzz sim sim-replay mutants chaos txn-check diff-kafka corrupt soak bench-produce bench-fetch bench-e2e bench-txn bench-groups bench-cold bench-memory bench-steady bench-validation bench-partitions bench-restart bench-kafka bench-engines clean
 
 help: ## show this list
@@ -61,6 +61,9 @@ lint: ## go vet, staticcheck, govulncheck
 
 compat: build ## install foreign Kafka clients, run them and the examples against a fresh broker
 	./test/compat/run.sh
+
+compat-cluster: build ## the same clients against three brokers that are restarted one after the other
+	./test/compat/run.sh -broker cluster
 
 compat-frameworks: build ## Kafka Connect, MirrorMaker, Flink, Spark, Debezium (needs PostgreSQL): killed, compared
 	./test/compat/run.sh -only connect,mirror-maker,flink,spark,debezium

@@ -26,6 +26,7 @@ import (
 
 	"millrace/bench/kafka"
 	"millrace/bench/process"
+	"millrace/internal/parallel"
 	"millrace/test/wire"
 )
 
@@ -201,13 +202,22 @@ func (n *Node) Metadata() (*kmsg.MetadataResponse, error) {
 
 // Controller is the node that leads the metadata quorum.
 func (c *Cluster) Controller() (*Node, error) {
+	q, err := c.Quorum()
+	if err != nil {
+		return nil, err
+	}
+	return c.Nodes[q.LeaderID-1], nil
+}
+
+// Quorum is as the first node tells it, while it has a leader.
+func (c *Cluster) Quorum() (q kmsg.DescribeQuorumResponseTopicPartition, err error) {
 	req := &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata",
 		Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}}
 	resp, err := Ask[*kmsg.DescribeQuorumResponse](c.Nodes[0], req)
 	if err != nil || len(resp.Topics) == 0 || resp.Topics[0].Partitions[0].LeaderID < 1 {
-		return nil, fmt.Errorf("brokers: no controller: %+v, %v", resp, err)
+		return q, fmt.Errorf("brokers: no controller: %+v, %v", resp, err)
 	}
-	return c.Nodes[resp.Topics[0].Partitions[0].LeaderID-1], nil
+	return resp.Topics[0].Partitions[0], nil
 }
 
 // Prefer gives partitions their preferred leaders, where these are in sync.
@@ -233,10 +243,27 @@ func (c *Cluster) Create(ctx context.Context, topic string, partitions int32, co
 
 // Restart is one step of a rolling restart.
 func (c *Cluster) Restart(ctx context.Context, n *Node) error {
+	if err := c.stop(n); err != nil {
+		return err
+	}
+	return c.Start(ctx)
+}
+
+// Stop ends those that run, cleanly and all at once.
+func (c *Cluster) Stop() error {
+	return parallel.Do(len(c.Nodes), len(c.Nodes), func(i int) error {
+		if !c.Nodes[i].Runs() {
+			return nil
+		}
+		return c.stop(c.Nodes[i])
+	})
+}
+
+func (c *Cluster) stop(n *Node) error {
 	if code, err := n.Stop(time.Minute); err != nil || code != 0 && c.Kafka == nil {
 		return fmt.Errorf("brokers: node %d stops with %d: %v\n%s", n.ID, code, err, n.LastWords())
 	}
-	return c.Start(ctx)
+	return nil
 }
 
 // CPU is what the processes have used that run now.

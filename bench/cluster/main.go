@@ -23,7 +23,6 @@ import (
 	"millrace/bench/brokers"
 	"millrace/bench/kafka"
 	"millrace/bench/workspace"
-	"millrace/internal/parallel"
 )
 
 var (
@@ -101,8 +100,5 @@ func up(ctx context.Context, _ *workspace.Workspace) error {
 		fmt.Printf("\n  kill -9 %d\n  %s\n", n.Pid(), strings.Join(c.Command(n), " "))
 	}
 	<-ctx.Done()
-	return parallel.Do(len(c.Nodes), len(c.Nodes), func(i int) error {
-		_, err := c.Nodes[i].Stop(time.Minute)
-		return err
-	})
+	return c.Stop()
 }

@@ -159,6 +159,9 @@ func (p *Process) Await(ctx context.Context, what *regexp.Regexp, within time.Du
 	}
 }
 
+// given are the ports that FreePort has named: nobody may listen on them yet.
+var given sync.Map
+
 // FreePort finds one outside of the range that the kernel gives to clients: there, a client that dials a
 // broker that is down may be given its very port, and so meet itself and keep the broker from coming back.
 func FreePort() int {
@@ -174,6 +177,9 @@ func FreePort() int {
 	}
 	for range 200 {
 		port := low + rand.IntN(high-low)
+		if _, taken := given.LoadOrStore(port, true); taken {
+			continue
+		}
 		if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port)); err == nil {
 			_ = l.Close()
 			return port

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/engine"
 	"millrace/internal/cli"
 	"millrace/raftmeta/configdef"
 	"millrace/segment"
@@ -217,21 +216,23 @@ func TestDefaultMemory(t *testing.T) {
 var coresAsk = map[string]bool{"default.replication.factor": true, "max.request.partition.size.limit": true,
 	"log.cleaner.enable": true, "log.retention.hours": true, "log.retention.minutes": true,
 	"log.roll.hours": true, "log.roll.jitter.hours": true, "inter.broker.listener.name": true,
-	"log.flush.scheduler.interval.ms": true, "add.partitions.to.txn.retry.backoff.max.ms": true}
+	"log.flush.scheduler.interval.ms": true, "add.partitions.to.txn.retry.backoff.max.ms": true,
+	"replica.selector.class": true, "replica.lag.time.max.ms": true, "offsets.topic.replication.factor": true}
 
 // coordinatorsAsk says the same of what begins so.
 var coordinatorsAsk = regexp.MustCompile(`^(group\.(consumer|share|streams)|transaction(al)?|share\.coordinator)\.`)
 
 // A setting of Kafka's that is taken without the notice that it is idle reaches the engine.
 func TestEverySettingReachesTheEngine(t *testing.T) {
-	start := func(words ...string) engine.Config {
-		o, err := given(words...).options()
+	start := func(words ...string) []any {
+		member := []string{"peers=127.0.0.1:9095", "peer.listener=127.0.0.1:9095", "broker.session.timeout.ms=20000"}
+		o, err := given(append(member, words...)...).options()
 		if err != nil {
 			t.Errorf("%v: %v", words, err)
-			return engine.Config{}
+			return nil
 		}
 		o.engine.Static, o.engine.Log = nil, nil
-		return o.engine
+		return []any{o.engine, o.peers}
 	}
 	plain, n := start("allow.insecure=true"), 0
 	for _, name := range configdef.BrokerNames() {

@@ -6,8 +6,8 @@
 //
 // Invariants:
 //
-//	I1  What arrives of a link is a beginning of what was sent. A link that breaks is never mended: another is dialled.
-//	I2  Of two links that one core has dialled for one purpose, nothing of the older is taken after the newer has come.
+//	I1  What arrives of a link is a beginning of what was sent. A broken link is never mended: another is dialled.
+//	I2  Of two links that one core has dialled for one purpose, nothing of the older is taken after the newer came.
 //	I3  Memory that an operation names is held until its completion, and the socket is closed after that.
 //	I4  A link that is silent for Options.Silence is closed. Who has nothing to say sends pings.
 //

@@ -55,7 +55,7 @@ public class Share {
     static void test(String name, int partitions, Map<String, String> group, Body body) {
         try {
             String own = PREFIX + "." + name.replaceAll("[^a-z]+", "-");
-            admin.createTopics(List.of(new NewTopic(own, partitions, (short) 1))).all().get();
+            admin.createTopics(List.of(new NewTopic(own, partitions, (short) -1))).all().get();
             Map<String, String> configs = new HashMap<>(group);
             configs.put("share.auto.offset.reset", "earliest");
             admin.incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.GROUP, own), configs.entrySet().stream()

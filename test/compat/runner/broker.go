@@ -20,6 +20,7 @@ type broker struct {
 	logDir string                                              // where partitions' directories are
 	launch func(ctx context.Context) (*process.Process, error) // nil: somebody else runs it
 	run    *process.Process
+	end    func() error // of a cluster, which has no one process
 }
 
 func (b *broker) start(ctx context.Context) (err error) {
@@ -42,6 +43,14 @@ func (b *broker) stop() error {
 		err = fmt.Errorf("the broker left with exit code %d: %s", code, b.run.LastWords())
 	}
 	return err
+}
+
+// close is the last stop.
+func (b *broker) close() error {
+	if b.end != nil {
+		return b.end()
+	}
+	return b.stop()
 }
 
 // command is a broker started by a command line with {port}, {admin} and {data} in it; what it says goes

@@ -35,14 +35,14 @@ func main() { workspace.Main(realMain) }
 func realMain(ctx context.Context) error {
 	var (
 		against = flag.String("broker", envOr("BROKER", "millrace"),
-			"millrace, kafka, or a command line with {port}, {admin} and {data} in it")
+			"millrace, cluster, kafka, or a command line with {port}, {admin} and {data} in it")
 		bootstrap = flag.String("bootstrap", os.Getenv("BOOTSTRAP"),
 			"a running broker to use instead (cases that restart it are left out)")
 		only = flag.String("only", os.Getenv("ONLY"), "run only these clients, comma-separated")
 		keep = flag.Bool("keep", false, "keep data and logs")
 	)
 	flag.Parse()
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Minute)
 	defer cancel()
 
 	t, work, err := places()
@@ -68,7 +68,7 @@ func realMain(ctx context.Context) error {
 	if err := writeFixture(base.fixture, base.records); err != nil {
 		return err
 	}
-	list := brokers(t, work, *against, *bootstrap)
+	list := targets(t, work, *against, *bootstrap)
 	base.broker = list[0]
 	if err := base.install(ctx, *against == "kafka"); err != nil {
 		return err
@@ -115,8 +115,8 @@ var soon = map[string]string{
 	"group.streams.initial.rebalance.delay.ms": "500",
 }
 
-// brokers are those to run against: the first gets every case, the others the essential ones.
-func brokers(t *tools, work, against, bootstrap string) []*broker {
+// targets are the brokers to run against: the first gets every case, the others the essential ones.
+func targets(t *tools, work, against, bootstrap string) []*broker {
 	if bootstrap != "" {
 		return []*broker{{what: "the broker at " + bootstrap, addr: bootstrap}}
 	}
@@ -134,6 +134,8 @@ func brokers(t *tools, work, against, bootstrap string) []*broker {
 	switch against {
 	case "millrace":
 		return []*broker{millrace("auto"), millrace("epoll")}
+	case "cluster":
+		return []*broker{threeBrokers(t, work)}
 	case "kafka":
 		return []*broker{apache(t, filepath.Join(work, "kafka"))}
 	}
@@ -193,7 +195,7 @@ func (c *campaign) run(ctx context.Context) {
 		c.verdict("broker"+c.suffix, "start", err, 0)
 		return
 	}
-	defer func() { _ = c.broker.stop() }()
+	defer func() { _ = c.broker.close() }()
 	if err := c.prepare(ctx); err != nil {
 		c.verdict("broker"+c.suffix, "first topics", err, 0)
 		return
@@ -232,7 +234,7 @@ func (c *campaign) run(ctx context.Context) {
 	}
 	c.stillUp(ctx)
 	if c.broker.launch != nil {
-		err := c.broker.stop()
+		err := c.broker.close()
 		c.verdict("broker"+c.suffix, "clean stop", err, 0)
 		if c.wanted("java-tools") {
 			c.dumpLogs(ctx)

@@ -40,7 +40,7 @@ func createTopics(ctx context.Context, addr string, topics map[string]int32) err
 	}
 	defer cl.Close()
 	for name, n := range topics {
-		_, err := kadm.NewClient(cl).CreateTopic(ctx, n, 1, nil, name)
+		_, err := kadm.NewClient(cl).CreateTopic(ctx, n, -1, nil, name)
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return fmt.Errorf("compat: create topic %s: %w", name, err)
 		}

@@ -261,7 +261,7 @@ public class WordCount {
         Properties p = new Properties();
         p.put("bootstrap.servers", BOOTSTRAP);
         admin = Admin.create(p);
-        admin.createTopics(Stream.of(LINES, COUNTS).map(t -> new NewTopic(t, PARTITIONS, (short) 1)).toList())
+        admin.createTopics(Stream.of(LINES, COUNTS).map(t -> new NewTopic(t, PARTITIONS, (short) -1)).toList())
                 .all().get(30, TimeUnit.SECONDS);
         AtomicReference<Instance> first = new AtomicReference<>(), second = new AtomicReference<>();
         test("word count with a RocksDB store", () -> {

@@ -1,0 +1,190 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/bench/brokers"
+	"millrace/bench/process"
+)
+
+// trio is a cluster of the real program, on both engines and with different numbers of cores.
+type trio struct {
+	*brokers.Cluster
+	t *testing.T
+}
+
+func planTrio(t *testing.T) trio {
+	t.Parallel()
+	c := &brokers.Cluster{Program: Binary(t), Dir: t.TempDir(), Settings: map[string]string{
+		"offsets.topic.num.partitions": "3", "group.initial.rebalance.delay.ms": "0", "journal.max.bytes": "67108864"}}
+	c.Add(brokers.Founders).Nodes[1].Args = []string{"--io", "epoll", "--cores", "1"}
+	t.Cleanup(func() {
+		c.Close()
+		for _, n := range c.Nodes {
+			if t.Failed() && n.Process != nil {
+				t.Logf("node %d:\n%s", n.ID, n.LastWords())
+			}
+		}
+	})
+	return trio{c, t}
+}
+
+func (c trio) start() trio {
+	c.t.Helper()
+	must(c.t, c.Start(c.t.Context()))
+	return c
+}
+
+func (c trio) do(line string) string {
+	c.t.Helper()
+	p := &Process{Broker: &process.Broker{Addr: strings.Join(c.Addrs(), ",")}}
+	code, out, errs := p.cli(c.t, "", strings.Fields(line)...)
+	if code != 0 {
+		c.t.Fatalf("%s: code %d\n%s%s", line, code, out, errs)
+	}
+	return out
+}
+
+// written makes a topic with records in it, and returns the check that they are there.
+func (c trio) written(create string) (check func()) {
+	c.do("topic create plain -p 4 " + create)
+	for p, w := int32(0), newCluster(c.t, c.Nodes[0].Addr); p < 4; p++ {
+		w.produce("plain", p, 1000, 900)
+	}
+	read := func() []string { return slices.Sorted(strings.Lines(c.do("topic consume plain -e"))) }
+	want := read()
+	return func() {
+		c.t.Helper()
+		if got := read(); len(got) != 4000 || !slices.Equal(got, want) {
+			c.t.Fatalf("%d records, or other ones", len(got))
+		}
+	}
+}
+
+func (c trio) replicasOn(id int32) (n int) {
+	m, err := c.Nodes[2].Metadata()
+	must(c.t, err)
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			if slices.Contains(p.Replicas, id) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+func TestOneNodeGrowsAndIsOutlived(t *testing.T) {
+	c := planTrio(t)
+	alone := Start(t, c.Nodes[0].Data, "--listen", c.Nodes[0].Addr, "--set", "offsets.topic.num.partitions=3")
+	check := c.written("")
+	c.do("group seek billing --to end --topic plain")
+	alone.Stop(t)
+	c.start().do("cluster balance --replicas 3 --execute")
+	await(t, "three voters", func() bool { return c.voters() == 3 })
+	c.Nodes[0].Kill()
+	c.Nodes = c.Nodes[1:]
+	await(t, "fencing", func() bool { m, err := c.Nodes[0].Metadata(); return err == nil && len(m.Brokers) == 2 })
+	if check(); !strings.Contains(c.do("group describe billing"), "1000") {
+		t.Error("the group's offsets are gone")
+	}
+}
+
+func (c trio) voters() int {
+	q, _ := c.Quorum()
+	return len(q.CurrentVoters)
+}
+
+func TestBrokerIsReplaced(t *testing.T) {
+	c := planTrio(t).start()
+	check := c.written("-r 3")
+	c.Add(1)
+	if c.start().do("cluster balance"); c.replicasOn(4) != 0 {
+		t.Fatal("a dry run has moved replicas")
+	}
+	c.do("cluster balance --execute --throttle 1000000")
+	await(t, "a quarter of the replicas", func() bool { return c.replicasOn(4) == 3 })
+	for _, line := range []string{"drain 2 --execute", "voters add 4", "voters remove 2"} {
+		c.do("cluster " + line)
+	}
+	_, err := c.Nodes[1].Stop(readyWait)
+	must(t, err)
+	c.do("cluster unregister 2")
+	if check(); c.replicasOn(2) != 0 || c.voters() != 3 {
+		t.Error(c.do("cluster status"))
+	}
+}
+
+func TestQuorumIsRecovered(t *testing.T) {
+	c := planTrio(t).start()
+	check := c.written("-r 3")
+	c.Close()
+	c.do("recover-quorum --others-are-lost --data " + c.Nodes[0].Data)
+	must(t, errors.Join(os.RemoveAll(c.Nodes[1].Data), os.RemoveAll(c.Nodes[2].Data)))
+	c.start()
+	check()
+}
+
+func TestRollingRestartFailsNoRecord(t *testing.T) {
+	c := planTrio(t).start()
+	must(t, c.Create(t.Context(), "plain", 6))
+	cl := dialled(t, "", kgo.SeedBrokers(c.Addrs()...), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
+		kgo.MetadataMinAge(100*time.Millisecond))
+	var done atomic.Bool
+	var writer sync.WaitGroup
+	var want []string
+	writer.Go(func() {
+		for i := 0; !done.Load(); i++ {
+			r := &kgo.Record{Topic: "plain", Value: fmt.Appendf(nil, "%08d", i)}
+			if err := cl.ProduceSync(within(t, time.Minute), r).FirstErr(); err != nil {
+				t.Error(err)
+				return
+			}
+			want = append(want, string(r.Value))
+		}
+	})
+	var err error
+	for _, n := range c.Nodes {
+		err = errors.Join(err, c.Restart(t.Context(), n), n.Prefer())
+	}
+	done.Store(true)
+	writer.Wait()
+	must(t, err)
+	if got := slices.Sorted(strings.FieldsSeq(c.do("topic consume plain -e"))); want == nil || !slices.Equal(got, want) {
+		t.Errorf("%d records of %d", len(got), len(want))
+	}
+}
+
+// sources notes which brokers a client has had records from.
+type sources struct{ bits atomic.Int32 }
+
+func (s *sources) OnFetchBatchRead(b kgo.BrokerMetadata, _ string, _ int32, _ kgo.FetchBatchMetrics) {
+	s.bits.Or(1 << b.NodeID)
+}
+
+func TestConsumersReadInTheirRack(t *testing.T) {
+	c := planTrio(t)
+	c.Settings["replica.selector.class"] = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+	c.start().written("-r 3")
+	var from sources
+	cl := dialled(t, c.Nodes[0].Addr, kgo.Rack("3"), kgo.ConsumeTopics("plain"), kgo.WithHooks(&from),
+		kgo.FetchMaxWait(100*time.Millisecond))
+	for n, ctx := 0, within(t, time.Minute); n < 4000; {
+		got := cl.PollFetches(ctx)
+		must(t, got.Err())
+		n += got.NumRecords()
+	}
+	if from.bits.Load() != 1<<3 {
+		t.Errorf("read from brokers %b", from.bits.Load())
+	}
+}

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"millrace/bench/brokers"
+	"millrace/bench/process"
+)
+
+// rollEach is the pause between two restarts: shorter than a client's suite.
+const rollEach = 5 * time.Second
+
+// rolling is three brokers that are restarted one after the other for as long as suites run. Where a case kills or
+// stops "the broker", the next of them is killed.
+type rolling struct {
+	*brokers.Cluster
+	door net.Listener // the one address to bootstrap from
+
+	mu       sync.Mutex
+	restarts int
+	ended    bool
+	err      error
+}
+
+func threeBrokers(t *tools, work string) *broker {
+	r := &rolling{Cluster: &brokers.Cluster{Program: filepath.Join(t.repo, "bin/millrace"), Dir: work,
+		Settings: map[string]string{"min.insync.replicas": "2", "log.cleaner.backoff.ms": "1000",
+			"group.initial.rebalance.delay.ms": "0"}}}
+	maps.Copy(r.Settings, soon)
+	r.Add(brokers.Founders).Nodes[1].Args = []string{"--io", "epoll"}
+	b := &broker{what: "three brokers of millrace, restarted in turn", logDir: filepath.Join(r.Nodes[0].Data, "log"),
+		addr: fmt.Sprint("127.0.0.1:", process.FreePort()), end: r.end}
+	b.launch = func(ctx context.Context) (_ *process.Process, err error) {
+		if r.door != nil {
+			return nil, r.restart(ctx, true)
+		}
+		if r.door, err = net.Listen("tcp", b.addr); err != nil {
+			return nil, err
+		}
+		if r.err = r.Start(ctx); r.err != nil {
+			return nil, r.end()
+		}
+		go r.admit()
+		go func() {
+			for r.restart(ctx, false) == nil {
+				time.Sleep(rollEach)
+			}
+		}()
+		return nil, nil
+	}
+	return b
+}
+
+func (r *rolling) restart(ctx context.Context, kill bool) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.ended || r.err != nil {
+		return cmp.Or(r.err, net.ErrClosed)
+	}
+	if r.err = r.Whole(ctx); r.err != nil { // one that has died is not just started again
+		return r.err
+	}
+	n := r.Nodes[r.restarts%len(r.Nodes)]
+	if r.restarts++; kill {
+		n.Kill()
+		r.err = r.Start(ctx)
+	} else {
+		r.err = r.Restart(ctx, n)
+	}
+	r.err = cmp.Or(r.err, n.Prefer())
+	return r.err
+}
+
+// admit passes connections on to the first broker that takes them, as a load balancer does.
+func (r *rolling) admit() {
+	pass := func(to, from net.Conn) {
+		_, _ = io.Copy(to, from)
+		to.Close()
+	}
+	for client, err := r.door.Accept(); err == nil; client, err = r.door.Accept() {
+		for _, addr := range r.Addrs() {
+			var server net.Conn
+			if server, err = net.Dial("tcp", addr); err == nil {
+				go pass(server, client)
+				go pass(client, server)
+				break
+			}
+		}
+		if err != nil {
+			client.Close()
+		}
+	}
+}
+
+func (r *rolling) end() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.ended {
+		r.ended = true
+		fmt.Printf("%d restarts\n", r.restarts)
+		r.err = errors.Join(r.err, r.door.Close(), r.Stop())
+	}
+	return r.err
+}
