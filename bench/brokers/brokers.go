@@ -98,7 +98,7 @@ func (c *Cluster) Command(n *Node) []string {
 		words = append(words, "--set", name+"="+c.Settings[name])
 	}
 	if c.Isolated {
-		words = append(words, "--set", "allow.insecure=true")
+		words = append(words, "--set", "allow.insecure=true", "--set", "peer.secret.file="+secretFile)
 	}
 	return slices.Concat(c.enter(n), words, n.Args)
 }

@@ -2,6 +2,7 @@ package brokers
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -17,6 +18,9 @@ const isolatedMost = 4
 
 // insideEnv tells a program that Isolate has started it.
 const insideEnv = "MILLRACE_ISOLATED"
+
+// secretFile is in the mount that Isolate makes.
+const secretFile = "/run/peer.secret"
 
 func host(id int32) string { return fmt.Sprintf("10.95.%d.2", id) }
 
@@ -42,7 +46,8 @@ func wireUp() error {
 	if err := syscall.Mount("run", "/run", "tmpfs", 0, ""); err != nil { // for the names of the namespaces
 		return err
 	}
-	err := errors.Join(ip("link set lo up"), os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0))
+	err := errors.Join(ip("link set lo up"), os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0),
+		os.WriteFile(secretFile, []byte(rand.Text()), 0o600))
 	for id := 1; id <= isolatedMost && err == nil; id++ {
 		for _, line := range []string{
 			"netns add n#", "link add name to# type veth peer name eth0 netns n#", "addr add 10.95.#.1/24 dev to#",

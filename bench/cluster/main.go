@@ -94,7 +94,7 @@ func up(ctx context.Context, _ *workspace.Workspace) error {
 	}
 	fmt.Printf("Three brokers run, with data and logs in %s. Ctrl-C stops them. In another terminal:\n\n"+
 		"  export MILLRACE_BROKERS=%s\n  bin/millrace cluster status\n"+
-		"  bin/loadgen verify --client franz --idempotence --create --replication 3 --duration 60s\n\n"+
+		"  bin/loadgen verify --create --replication 3 --duration 60s\n\n"+
 		"Kill one meanwhile, and start it again:\n", c.Dir, strings.Join(c.Addrs(), ","))
 	for _, n := range c.Nodes {
 		fmt.Printf("\n  kill -9 %d\n  %s\n", n.Pid(), strings.Join(c.Command(n), " "))

@@ -53,7 +53,7 @@ func (s settings) options() (*options, error) {
 		func() error { return s.groups(&c.Groups) },
 		func() error { return number(s, setSeries, &o.series, 1, 1_000_000) },
 		func() error { return s.listen(o, insecure) },
-		func() error { return s.peers(o, insecure) },
+		func() error { return s.peers(o) },
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {

@@ -35,7 +35,7 @@ type peers struct {
 const secretLeast = 16
 
 // peers reads them, after the listeners.
-func (s settings) peers(o *options, insecure bool) error {
+func (s settings) peers(o *options) error {
 	if s.text(setPeers, "") == "" {
 		return nil
 	}
@@ -46,10 +46,9 @@ func (s settings) peers(o *options, insecure bool) error {
 	if err := s.peerSecret(p); err != nil {
 		return err
 	}
-	if !loopback(hostOf(p.bind)) && p.secret == nil && !insecure {
+	if !loopback(hostOf(p.bind)) && p.secret == nil {
 		return cli.Usage("the peer port %s can be reached from other machines, and whoever reaches it is one of the "+
-			"cluster.\nGive all brokers one secret with --set %s=FILE, or do without by --set %s=true",
-			p.bind, setSecret, setInsecure)
+			"cluster.\nGive all brokers one secret with --set %s=FILE", p.bind, setSecret)
 	}
 	for i := range c.Listeners { // other brokers have to say where this one is
 		if l := &c.Listeners[i]; l.Host == "" {
@@ -164,7 +163,7 @@ func (r *runner) openQuorum(q engine.QuorumOptions) (raftmeta.Quorum, error) {
 		return nil, fmt.Errorf("the peer port: %v: choose another with --peer-listen HOST:PORT", err)
 	}
 	if !loopback(hostOf(p.bind)) {
-		r.log.Warn("what brokers send each other is not encrypted", "address", p.bind, "authenticated", p.secret != nil)
+		r.log.Warn("what brokers send each other is not encrypted", "address", p.bind)
 	}
 	o.OnFatal = func(err error) {
 		q.OnFatal(err)
