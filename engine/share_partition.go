@@ -182,7 +182,7 @@ func (s *sharePart) start(c *Core, known int64, then func(c *Core, start int64))
 
 // loaded tells those who waited for the state. One that could not be read is read again by the next.
 func (s *sharePart) loaded(c *Core, code protocol.Code) {
-	if s.gone {
+	if s.gone || code == protocol.CoordinatorNotAvailable { // the Java consumer throws at that one, and retries this
 		code = protocol.NotLeaderOrFollower
 	}
 	waited := s.loading

@@ -271,7 +271,8 @@ public class Share {
         test("two members of one partition", 1, Map.of(), Share::together);
         test("accept, release, reject", 2, Map.of(), Share::explicit);
         test("delivery limit", 1, Map.of("share.delivery.count.limit", "3"), Share::limit);
-        test("renewed locks", 1, Map.of("share.record.lock.duration.ms", "15000"), Share::renew);
+        if (System.getenv("ROLLING") != null) System.out.println("CASE\trenewed locks\tSKIP\tlocks end with their leader (KIP-932)");
+        else test("renewed locks", 1, Map.of("share.record.lock.duration.ms", "15000"), Share::renew);
         test("committed transactions", 1, Map.of("share.isolation.level", "read_committed"), Share::committed);
         test("a limit of records", 1, Map.of(), Share::few);
         test("offsets by an admin", 1, Map.of(), Share::admins);

@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"net"
+	"os"
 	"path/filepath"
 	"sync"
 	"time"
@@ -35,6 +36,7 @@ func threeBrokers(t *tools, work string) *broker {
 	r := &rolling{Cluster: &brokers.Cluster{Program: filepath.Join(t.repo, "bin/millrace"), Dir: work,
 		Settings: map[string]string{"min.insync.replicas": "2", "log.cleaner.backoff.ms": "1000",
 			"group.initial.rebalance.delay.ms": "0"}}}
+	_ = os.Setenv("ROLLING", "1") // for the suites
 	maps.Copy(r.Settings, soon)
 	r.Add(brokers.Founders).Nodes[1].Args = []string{"--io", "epoll"}
 	b := &broker{what: "three brokers of millrace, restarted in turn", logDir: filepath.Join(r.Nodes[0].Data, "log"),
