@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -78,18 +79,19 @@ func (m *mover) run(ctx context.Context, drained int32) error {
 		fmt.Fprintln(m.progress, "nothing was done: --execute does it")
 		return err
 	}
+	var refusal error // of some moves: the others are waited for, and the throttle goes
 	for _, step := range []func() error{
 		func() error { return m.limit(ctx, l, moves, kmsg.IncrementalAlterConfigOpSet) },
-		func() error { return m.reassign(ctx, moves) },
+		func() error { refusal = m.reassign(ctx, moves); return nil },
 		func() error { return m.await(ctx, len(moves)) },
 		func() error { return m.limit(ctx, l, moves, kmsg.IncrementalAlterConfigOpDelete) },
 	} {
 		if err := step(); err != nil {
-			return err
+			return cmp.Or(refusal, err)
 		}
 	}
 	_, err = ask[*kmsg.ElectLeadersResponse](ctx, m.app, &kmsg.ElectLeadersRequest{TimeoutMillis: m.millis()})
-	return err
+	return cmp.Or(refusal, err)
 }
 
 func (m *mover) plan(l *layout, drained int32) ([]*balance.Partition, error) {
