@@ -63,6 +63,14 @@ func modeCommand(m mode) *cobra.Command {
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			environment(&w)
+			// Leaders move there, and the raw client takes each redirection for a failure.
+			if given := cmd.Flags().Changed; w.Mode == workload.Verify && !given("client") &&
+				(w.Replication > 1 || len(w.Brokers) > 1) {
+				w.Client = workload.Franz
+				if w.Acks == workload.AcksAll && !given("idempotence") && !given("in-flight") {
+					w.Idempotence, w.InFlight = true, 5
+				}
+			}
 			if err := w.Check(); err != nil {
 				return &failure{exitUsage, err}
 			}
