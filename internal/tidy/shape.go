@@ -62,16 +62,17 @@ var leftOpen = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
 
 // mayskip are tests that need what a machine may lack; the reason tells what.
 var mayskip = map[string]string{
-	"test/broker/fulldisk_test.go":  "mounts a small file system, which takes root",
-	"internal/sim/broker_test.go":   "-seed runs one seed only, and no mutant",
-	"internal/sim/store_test.go":    "-seed runs one seed only, and no mutant",
-	"netio/probe_test.go":           "what the probe finds differs by machine",
-	"netio/wake_test.go":            "pairs of engines; io_uring where it is to be had",
-	"netio/bench_test.go":           "benchmarks of io_uring, where it is to be had",
-	"netio/netio_test.go":           "seccomp may forbid io_uring; the epoll engine runs the same suite",
-	"internal/vfs/fs_test.go":       "tmpfs and some overlays have no O_DIRECT",
-	"segment/compact/kafka_test.go": "runs the cleaner of Apache Kafka's jars, which make compat fetches",
-	"protocol/kafka_jar_test.go":    "compares with Apache Kafka's jars, which make compat fetches",
+	"test/broker/monitoring_test.go": "needs Prometheus, which .ci/run installs",
+	"test/broker/fulldisk_test.go":   "mounts a small file system, which takes root",
+	"internal/sim/broker_test.go":    "-seed runs one seed only, and no mutant",
+	"internal/sim/store_test.go":     "-seed runs one seed only, and no mutant",
+	"netio/probe_test.go":            "what the probe finds differs by machine",
+	"netio/wake_test.go":             "pairs of engines; io_uring where it is to be had",
+	"netio/bench_test.go":            "benchmarks of io_uring, where it is to be had",
+	"netio/netio_test.go":            "seccomp may forbid io_uring; the epoll engine runs the same suite",
+	"internal/vfs/fs_test.go":        "tmpfs and some overlays have no O_DIRECT",
+	"segment/compact/kafka_test.go":  "runs the cleaner of Apache Kafka's jars, which make compat fetches",
+	"protocol/kafka_jar_test.go":     "compares with Apache Kafka's jars, which make compat fetches",
 }
 
 var vagueNames = regexp.MustCompile(`(Manager|Helper|Util|Utils|Common)$`)
