@@ -1,7 +1,7 @@
 // Command chaos runs the real broker under load, breaks it many times, and lets
 // package checker judge what clients saw.
 //
-//	go run ./test/chaos -f kill|power|eio|enospc|recreate|storm|soak -n N -io uring|epoll|both
+//	go run ./test/chaos -f kill|power|eio|enospc|recreate|storm|soak|cluster -n N -io uring|epoll|both
 //
 //	kill      kill -9 at random moments over one data directory; engines and the number
 //	          of cores change from life to life
@@ -18,6 +18,11 @@
 //	          acknowledged stands, and the disk holds no more than the metadata says
 //	soak      mixed load with retention and clean restarts, N minutes: nothing lost, and
 //	          memory, descriptors, goroutines and threads do not grow
+//	cluster   three brokers, each with a network namespace and a disk of its own, N runs of
+//	          30 s: kill -9 and power loss of one or all, stops, pauses, the network cut
+//	          wholly, one way or in part, slow, stalled, full and emptied disks, votes and
+//	          replicas taken away and given back. franz-go and kcat (skipped without it)
+//	          write and read; test/checker/ops judges
 //
 // What power really tests: the broker's O_DIRECT writes reach the device also without a
 // sync, so that a loop device on a plain file would lose only metadata. Here the loop
@@ -59,7 +64,7 @@
 //
 //	I1  A round counts only if its fault bit: the process was alive and records were on
 //	    their way, for power the disk lost writes or the filesystem was shut down, for eio
-//	    an I/O of the site failed, for enospc produce was refused.
+//	    an I/O of the site failed, for enospc produce was refused. Not asked of cluster.
 //	I2  Processes, mounts, loop devices and directories are gone at the end, also after
 //	    a failure or an interrupt; -keep keeps directories of failed runs.
 //	I3  The seed decides everything that this program decides. It cannot decide timing.
