@@ -58,16 +58,11 @@ func (d *driver) run(clk clock.Clock) {
 		}
 		parked := clk.Now()
 		in.Handed = parked.Mono
-		n := 0
-		if parked.Mono-yielded > yieldEach {
+		yield := parked.Mono-yielded > yieldEach
+		if yield {
 			yielded = parked.Mono
-			n = d.ring.Reap(buf, 0) // the kernel works meanwhile
-			runtime.Gosched()
 		}
-		if n == 0 {
-			n = d.ring.Reap(buf, out.Next)
-		}
-		in.Done = buf[:n]
+		in.Done = buf[:d.reap(buf, out.Next, yield)]
 		began = clk.Now()
 		if began.Mono-parked.Mono > yieldEach {
 			yielded = began.Mono // nobody looks after who sleeps
@@ -75,6 +70,15 @@ func (d *driver) run(clk clock.Clock) {
 		c.stats.BusyNanos += uint64(parked.Mono - in.Now.Mono)
 		c.stats.ParkedNanos += uint64(began.Mono - parked.Mono)
 	}
+}
+
+// reap ends a turn. Any Reap may take a wake-up, so a turn has to follow it before the core sleeps.
+func (d *driver) reap(buf []netio.Completion, until clock.Instant, yield bool) int {
+	if !yield {
+		return d.ring.Reap(buf, until)
+	}
+	defer runtime.Gosched() // the kernel works meanwhile
+	return d.ring.Reap(buf, 0)
 }
 
 // submit hands the turn's wishes over. A full ring is emptied by extra turns that only
@@ -90,6 +94,7 @@ func (d *driver) submit(out *Output, buf []netio.Completion) {
 		ops = ops[n:]
 		if len(ops) > 0 {
 			d.core.keep(buf[:d.ring.Reap(buf, 0)])
+			out.Next = 0 // for what was kept, and for a wake-up that went with it
 		}
 	}
 }
