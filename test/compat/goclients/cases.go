@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strconv"
@@ -163,7 +165,9 @@ func eventually(ctx context.Context, what string, ok func() (bool, error)) error
 	defer cancel()
 	for {
 		met, err := ok()
-		if err != nil {
+		if errors.Is(err, io.EOF) && os.Getenv("ROLLING") != "" { // the broker that was asked has stopped
+			met = false
+		} else if err != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}
 		if met {
