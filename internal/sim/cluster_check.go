@@ -64,14 +64,16 @@ func (n *node) inspect() {
 		if m.End < was.marks.End {
 			c.w.Tally[Truncated]++
 		}
+		grown := was.marks.End > 0 && m.End > max(was.marks.End, m.Start)
+		c.check(!grown || r.Log.Epochs().At(m.End-1) <= r.Meta().LeaderEpoch,
+			"%v: node %d takes records of an epoch that it does not know (KIP-320)", p, n.id)
 		n.oneWriter(p, r, max(was.marks.End, m.Start), n.broker.Pools()[core])
 		c.check(m.High >= was.marks.High || !r.Leads() || was.epoch != r.Meta().LeaderEpoch,
 			"%v: High of node %d goes back in one epoch", p, n.id)
 		for at := max(was.marks.High, m.Start); at < m.High && !p.unclean; at++ {
 			if at >= int64(len(p.epochs)) {
-				c.check(r.Leads() && at == int64(len(p.epochs)), "%v: node %d has High %d, and %d is committed", p,
-					n.id,
-					m.High, len(p.epochs))
+				c.check(r.Leads() && at == int64(len(p.epochs)), "%v: node %d has High %d, and %d is committed",
+					p, n.id, m.High, len(p.epochs))
 				c.check(len(r.Meta().ISR) >= 2, "%v: MinIsrRecoveryQuorum: %d is committed by %v", p, at, r.Meta().ISR)
 				p.epochs = append(p.epochs, r.Log.Epochs().At(at))
 			} else if e := r.Log.Epochs().At(at); e != p.epochs[at] && !p.compacted {
