@@ -35,7 +35,10 @@ type rolling struct {
 func threeBrokers(t *tools, work string) *broker {
 	r := &rolling{Cluster: &brokers.Cluster{Program: filepath.Join(t.repo, "bin/millrace"), Dir: work,
 		Settings: map[string]string{"min.insync.replicas": "2", "log.cleaner.backoff.ms": "1000",
-			"group.initial.rebalance.delay.ms": "0"}}}
+			"group.initial.rebalance.delay.ms": "0",
+			// A session begins anew with each coordinator, so that a longer one would never end here.
+			"group.share.min.heartbeat.interval.ms": "500", "group.share.heartbeat.interval.ms": "500",
+			"group.share.min.session.timeout.ms": "6000", "group.share.session.timeout.ms": "6000"}}}
 	_ = os.Setenv("ROLLING", "1") // for the suites
 	maps.Copy(r.Settings, soon)
 	r.Add(brokers.Founders).Nodes[1].Args = []string{"--io", "epoll"}
