@@ -53,6 +53,9 @@ var harms = []struct {
 	{"slow-disk", func(m *nemesis, n *brokers.Node) (func() error, error) { return m.delay(n, 100*time.Millisecond) }},
 	{"stalled-disk", func(m *nemesis, n *brokers.Node) (func() error, error) { return m.delay(n, time.Hour) }},
 	{"full-disk", func(m *nemesis, n *brokers.Node) (func() error, error) {
+		if err := m.c.Whole(m.ctx); err != nil { // a broker that is starting would refuse, as it should
+			return nil, err
+		}
 		b := &ballast{filepath.Join(m.disks[n.ID-1].mount, "ballast")}
 		return b.drop, b.fill()
 	}},

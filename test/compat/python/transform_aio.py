@@ -67,7 +67,10 @@ async def read():
                 print("GOT", tp.partition, r.value.decode(), flush=True)
         if not records and await ask("IDLE") == "quit":
             break
-    await c.stop()
+    try:
+        await c.stop()
+    except asyncio.CancelledError:  # aiokafka's own, of a fetch that waited to be retried
+        pass
 
 
 asyncio.run(read() if sys.argv[1] == "read" else run())
