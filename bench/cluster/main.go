@@ -30,6 +30,7 @@ var (
 	kafkaRounds = flag.Int("kafka", 3, "the same for Kafka's failovers, which take long; 0: no Kafka at all")
 	only        = flag.String("only", "", "faults or loads, with commas between")
 	duration    = flag.Duration("duration", 6*time.Second, "of a run")
+	warmth      = flag.Duration("warm", 5*time.Minute, "of load for the compilers of three JVMs")
 	steady      = flag.Bool("steady", true, "each cluster first writes more than the machine has memory")
 )
 

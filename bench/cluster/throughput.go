@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os/exec"
 	"slices"
 	"strings"
@@ -76,7 +77,7 @@ func warm(ctx context.Context, w *workspace.Workspace, c *brokers.Cluster) error
 		unix.Sysinfo(&machine))
 	steps := []string{loads[0].args + " --duration 3s"}
 	if c.Kafka != nil { // for its compiler
-		steps[0] = loads[0].args + " --duration 60s"
+		steps[0] = loads[0].args + " --duration " + warmth.String()
 	}
 	if *steady {
 		steps = append(steps,
@@ -105,7 +106,7 @@ func produce(ctx context.Context, w *workspace.Workspace, c *brokers.Cluster, ar
 	p50, _ := took.At(0.5)
 	p99, enough := took.At(0.99)
 	if !enough {
-		return figures{}, fmt.Errorf("%s: too few answers for a p99", name(c))
+		p99 = math.NaN()
 	}
 	return figures{used.Seconds() / size * 1e9, size / run.Seconds / 1e6, p50 / 1000, p99 / 1000}, nil
 }
@@ -122,7 +123,7 @@ func report(what string, runs [][]figures) {
 		}
 		fmt.Printf("| %s | %s |", what, figureNames[k])
 		for _, list := range columns {
-			if list != nil {
+			if list != nil && !slices.ContainsFunc(list, math.IsNaN) {
 				fmt.Printf(" %.3g (%.3g … %.3g)", quantile(list, 0.5), slices.Min(list), slices.Max(list))
 			}
 			fmt.Print(" |")
