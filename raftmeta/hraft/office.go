@@ -65,7 +65,7 @@ func (n *Node) govern() {
 func (n *Node) takeOffice(predecessor protocol.NodeID) bool {
 	o, r := &n.office, n.raft()
 	term := r.CurrentTerm()
-	if r.Barrier(0).Error() != nil {
+	if n.await(r.Barrier(0)) != nil {
 		return false
 	}
 	o.mu.Lock()
@@ -91,6 +91,18 @@ func (n *Node) probe(node protocol.NodeID) {
 	n.wake()
 }
 
+// await waits for the library until it ends: it never answers what is queued then.
+func (n *Node) await(f raft.Future) error {
+	ended, done := n.run.Load().streams.ctx.Done(), make(chan error, 1)
+	go func() { done <- f.Error() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ended:
+		return raft.ErrRaftShutdown
+	}
+}
+
 // agree has a command agreed on.
 func (n *Node) agree(cmd raftmeta.Command) (out raftmeta.Outcome, err error) {
 	in, done := n.run.Load(), make(chan struct{})
@@ -102,7 +114,7 @@ func (n *Node) agree(cmd raftmeta.Command) (out raftmeta.Outcome, err error) {
 		return out, err
 	}
 	// Followers learn that an entry is committed with the next one. This one spares them the wait for a timer.
-	_ = in.raft.Barrier(0).Error()
+	_ = n.await(in.raft.Barrier(0))
 	if gone, is := cmd.(raftmeta.Unregister); is && out.Code() == protocol.None {
 		n.office.members.Lock()
 		defer n.office.members.Unlock()
@@ -116,7 +128,7 @@ func (n *Node) heard(from peerport.Hello, h *Beat) (raftmeta.Lease, error) {
 	o.mu.Lock()
 	doubt := at.Sub(o.verified) > n.c.Timeout // it may have been stopped, and another one lead by now
 	o.mu.Unlock()
-	if doubt && r.VerifyLeader().Error() != nil {
+	if doubt && n.await(r.VerifyLeader()) != nil {
 		return raftmeta.Lease{}, errElsewhere
 	}
 	o.mu.Lock()
@@ -164,7 +176,7 @@ func (n *Node) takeIn(from peerport.Hello, votes bool) (it raftmeta.Item, err er
 			return refusal(protocol.DuplicateBrokerRegistration, "node id %d is in use at %s", b.ID, b.Peer), nil
 		}
 		n.o.Log.Info("a node joins", "node", from.Node, "address", from.Peer)
-		err = errors.Join(n.dismiss(from.Node, s.ID, raft.Nonvoter), r.AddNonvoter(s.ID, s.Address, 0, 0).Error())
+		err = errors.Join(n.dismiss(from.Node, s.ID, raft.Nonvoter), n.await(r.AddNonvoter(s.ID, s.Address, 0, 0)))
 	}
 	switch voter := n.voterOf(from.Node); {
 	case err != nil || !votes || voter == s.ID:
@@ -172,9 +184,9 @@ func (n *Node) takeIn(from peerport.Hello, votes bool) (it raftmeta.Item, err er
 		n.o.Log.Warn("a voter is back with another data directory, which has no vote: millrace cluster voters add",
 			"node", from.Node)
 	case slices.Contains(n.c.Peers, from.Peer):
-		err = r.AddVoter(s.ID, s.Address, 0, 0).Error()
+		err = n.await(r.AddVoter(s.ID, s.Address, 0, 0))
 	}
-	return it, errors.Join(err, r.Barrier(0).Error())
+	return it, errors.Join(err, n.await(r.Barrier(0)))
 }
 
 func refusal(code protocol.Code, format string, args ...any) raftmeta.Item {
@@ -195,7 +207,7 @@ func (n *Node) voterOf(node protocol.NodeID) raft.ServerID {
 func (n *Node) dismiss(node protocol.NodeID, but raft.ServerID, with raft.ServerSuffrage) (err error) {
 	for _, s := range n.servers() {
 		if of, _ := parseID(s.ID); of == node && s.ID != but && s.Suffrage == with {
-			err = errors.Join(err, n.raft().RemoveServer(s.ID, 0, 0).Error())
+			err = errors.Join(err, n.await(n.raft().RemoveServer(s.ID, 0, 0)))
 		}
 	}
 	return err
@@ -230,13 +242,13 @@ func (n *Node) setVoter(want *raftmeta.Server) (it raftmeta.Item, err error) {
 		if err := n.dismiss(want.Node, s.ID, raft.Voter); err != nil {
 			return it, err
 		}
-		return it, n.raft().AddVoter(s.ID, s.Address, 0, 0).Error()
+		return it, n.await(n.raft().AddVoter(s.ID, s.Address, 0, 0))
 	case voter == "" || !meant(voter):
 		return refusal(protocol.VoterNotFound, "Node %d is no voter with that directory.", want.Node), nil
 	case 2*away >= len(others):
 		return refusal(protocol.InvalidRequest, "Without node %d no majority of the voters would run.", want.Node), nil
 	case voter != s.ID:
-		return it, n.raft().RemoveServer(voter, 0, 0).Error()
+		return it, n.await(n.raft().RemoveServer(voter, 0, 0))
 	}
-	return it, n.raft().DemoteVoter(voter, 0, 0).Error()
+	return it, n.await(n.raft().DemoteVoter(voter, 0, 0))
 }
