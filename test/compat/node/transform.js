@@ -96,7 +96,7 @@ async function read () {
   const next = {} // it commits nothing, and so begins anew when its coordinator moves
   await consume(`${GROUP}-reader`, OUT, true, async ({ batch }) => {
     for (const m of batch.messages.filter(m => Number(m.offset) >= (next[batch.partition] || 0))) {
-      next[batch.partition] = Number(m.offset) + 1
+      if (process.env.ROLLING) next[batch.partition] = Number(m.offset) + 1
       console.log(`GOT ${batch.partition} ${m.value}`)
     }
     return true

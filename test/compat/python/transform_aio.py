@@ -70,7 +70,8 @@ async def read():
     try:
         await c.stop()
     except asyncio.CancelledError:  # aiokafka's own, of a fetch that waited to be retried
-        pass
+        if "ROLLING" not in os.environ:
+            raise
 
 
 asyncio.run(read() if sys.argv[1] == "read" else run())

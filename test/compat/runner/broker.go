@@ -47,7 +47,7 @@ func (b *broker) stop() error {
 
 // close is the last stop.
 func (b *broker) close() error {
-	if b.end != nil {
+	if b.rolls() {
 		return b.end()
 	}
 	return b.stop()

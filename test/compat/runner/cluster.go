@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -115,4 +116,20 @@ func (r *rolling) end() error {
 		r.err = errors.Join(r.err, r.door.Close(), r.Stop())
 	}
 	return r.err
+}
+
+func (b *broker) rolls() bool { return b.end != nil }
+
+// ofThree is a step as it reads with three brokers. With one, what it expects stays exact.
+func (s *step) ofThree() *step {
+	r := strings.NewReplacer("--replication-factor 1", "--replication-factor 3",
+		"ReplicationFactor: 1", "ReplicationFactor: 3", "min.insync.replicas=1", "min.insync.replicas=2",
+		`Leader: 1\s+Replicas: 1\s+Isr: 1`, `Leader: [1-3]\s+Replicas: [1-3],[1-3],[1-3]\s+Isr: [1-3]`,
+		`@topic-id\s+1\s`, `@topic-id\s+[1-3]\s`, `^1\s+@topic-id`, `^[1-3]\s+@topic-id`)
+	three := *s
+	three.args, three.want = r.Replace(s.args), nil
+	for _, w := range s.want {
+		three.want = append(three.want, r.Replace(w))
+	}
+	return &three
 }

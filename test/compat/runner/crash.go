@@ -130,7 +130,7 @@ func restored(ctx context.Context, p *process.Process) error {
 func (t *tally) typed(ctx context.Context) func() error {
 	return func() error {
 		resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, t.client)
-		for try := 0; err != nil && try < 20; try++ { // all brokers are asked, and one may be restarting
+		for try := 0; err != nil && t.c.broker.rolls() && try < 20; try++ { // all are asked, one may be restarting
 			time.Sleep(250 * time.Millisecond)
 			resp, err = kmsg.NewPtrListGroupsRequest().RequestWith(ctx, t.client)
 		}

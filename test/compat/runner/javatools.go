@@ -50,13 +50,13 @@ const (
 
 var javaCases = []javaCase{
 	{"kafka-topics", 0, []step{
-		{class: topicCommand, args: "--create --topic @topic --partitions 2 " +
+		{class: topicCommand, args: "--create --topic @topic --partitions 2 --replication-factor 1 " +
 			"--config retention.ms=3600000"},
 		{class: topicCommand, args: "--create --topic @topic", refused: true},
 		{class: topicCommand, args: "--create --topic @topic --if-not-exists"},
 		{class: topicCommand, args: "--describe --topic @topic", want: []string{`PartitionCount: 2`,
-			`ReplicationFactor: [13]`, `Configs: .*retention.ms=3600000`, `TopicId: [A-Za-z0-9_-]{22}`,
-			`Partition: 1\s+Leader: [1-3]\s+Replicas: [1-3,]+\s+Isr: [1-3]`}},
+			`ReplicationFactor: 1`, `Configs: .*retention.ms=3600000`, `TopicId: [A-Za-z0-9_-]{22}`,
+			`Partition: 1\s+Leader: 1\s+Replicas: 1\s+Isr: 1`}},
 		{class: topicCommand, args: "--alter --topic @topic --partitions 5"},
 		{class: topicCommand, args: "--describe --topic @topic", want: []string{`PartitionCount: 5`, `Partition: 4\s`}},
 		{class: topicCommand, args: "--list", want: []string{`(?m)^@topic$`}},
@@ -93,7 +93,7 @@ var javaCases = []javaCase{
 	{"kafka-configs", 1, []step{
 		{class: configCommand, args: topicConfigs + "--describe --all", want: []string{"cleanup.policy=delete",
 			"retention.ms=604800000", "segment.bytes=1073741824", "max.message.bytes=1048588",
-			"min.insync.replicas=[12]", "compression.type=producer", "message.timestamp.type=CreateTime"}},
+			"min.insync.replicas=1", "compression.type=producer", "message.timestamp.type=CreateTime"}},
 		{class: configCommand, args: topicConfigs +
 			"--alter --add-config retention.ms=86400000,max.message.bytes=2000000"},
 		{class: configCommand, args: topicConfigs + "--describe", want: []string{"retention.ms=86400000",
@@ -188,6 +188,9 @@ func (c *campaign) javaCase(ctx context.Context, j *javaCase) error {
 }
 
 func (c *campaign) step(ctx context.Context, s *step, names []string) error {
+	if c.broker.rolls() {
+		s = s.ofThree()
+	}
 	plain := strings.NewReplacer(names...)
 	if s.file != "" {
 		if err := os.WriteFile(names[len(names)-1], []byte(plain.Replace(s.file)), 0o600); err != nil {

@@ -42,7 +42,11 @@ func realMain(ctx context.Context) error {
 		keep = flag.Bool("keep", false, "keep data and logs")
 	)
 	flag.Parse()
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Minute)
+	limit := 20 * time.Minute
+	if *against == "cluster" {
+		limit = 30 * time.Minute
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
 	t, work, err := places()

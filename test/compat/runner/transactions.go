@@ -24,9 +24,9 @@ func (c *campaign) kafkaTransactions(ctx context.Context) error {
 	}
 	defer cl.Close()
 	steps := []step{
-		{args: "list", want: []string{`(?m)^@topic-id\s+[1-3]\s+\d+\s+Ongoing\s*$`}},
+		{args: "list", want: []string{`(?m)^@topic-id\s+1\s+\d+\s+Ongoing\s*$`}},
 		{args: "describe --transactional-id @topic-id", want: []string{
-			`(?m)^[1-3]\s+@topic-id\s+\d+\s+0\s+Ongoing\s+600000\s+\d{13}\s+\d+\s+@topic-0\s*$`}},
+			`(?m)^1\s+@topic-id\s+\d+\s+0\s+Ongoing\s+600000\s+\d{13}\s+\d+\s+@topic-0\s*$`}},
 		{args: "describe-producers --topic @topic --partition 0", want: []string{
 			`(?m)^\d+\s+0\s+-1\s+0\s+\d{13}\s+0\s*$`}},
 		{args: "find-hanging --topic @topic --max-transaction-timeout 0", not: "@topic"},
