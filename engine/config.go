@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"log/slog"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"millrace/internal/arena"
@@ -21,7 +22,14 @@ type Listener struct {
 	Host     string // advertised; "" tells the client the address it connected to
 	Port     int32  // advertised; 0 is the bound port
 	Loopback bool   // bound to loopback only
+	Protocol string // PLAINTEXT (or ""), SSL, SASL_PLAINTEXT or SASL_SSL
 }
+
+// Encrypted says whether its clients speak TLS.
+func (l *Listener) Encrypted() bool { return strings.HasSuffix(l.Protocol, "SSL") }
+
+// Authenticates says whether its clients log in by SASL.
+func (l *Listener) Authenticates() bool { return strings.HasPrefix(l.Protocol, "SASL") }
 
 // endpoints are listeners as the cluster is told of them.
 func endpoints(list []Listener) (eps []raftmeta.Endpoint) {
@@ -71,6 +79,7 @@ type Config struct {
 
 	Log      *slog.Logger
 	LogLevel *slog.LevelVar // of Log
+	Audit    *slog.Logger   // nil: logins and denials go to Log, which tells of administrative acts anyway
 	Clock    clock.Clock
 	FS       vfs.FS
 	Seed     uint64 // of session and member ids; 0 takes a random one

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"millrace/engine/admin"
+	"millrace/engine/audit"
 	"millrace/engine/conn"
 	"millrace/engine/peer"
 	"millrace/engine/replica"
@@ -44,6 +45,7 @@ type Core struct {
 
 	stats   status.Core
 	seldom  logbuf.Seldom // of log
+	audit   audit.Log
 	scratch scratch
 	short   bool // of memory, as the others know
 }
@@ -81,8 +83,12 @@ func newCore(p parts) *Core {
 	c.stats.APIs = make([]status.API, protocol.KeyCount)
 	c.net = c.newConns()
 	c.requests = request.Core{
-		Net: c.net, Stats: &c.stats, Log: c.log, Seldom: &c.seldom,
+		Net: c.net, Stats: &c.stats, Log: c.log, Seldom: &c.seldom, Audit: &c.audit,
 		Now: func() clock.Instant { return c.now.Mono }, Work: services{c}.Work,
+	}
+	c.audit = audit.Log{Acts: p.cfg.Audit != nil, Now: c.requests.Now, After: services{c}.After}
+	for _, l := range p.bound {
+		c.audit.Listeners = append(c.audit.Listeners, l.Name)
 	}
 	c.admin = c.newAdmin(p.bound)
 	c.topics.init(p.placed, p.opened)

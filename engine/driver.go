@@ -24,11 +24,11 @@ const (
 
 // driver runs one core on one ring.
 type driver struct {
-	core *Core
-	ring netio.Ring
-	jobs *jobPool
-	cpu  int // to pin to; −1: let the kernel choose
-	done chan struct{}
+	core         *Core
+	ring         netio.Ring
+	jobs, crypto *jobPool
+	cpu          int // to pin to; −1: let the kernel choose
+	done         chan struct{}
 }
 
 // run turns until the core says that it has ended. It keeps its thread to itself.
@@ -85,7 +85,11 @@ func (d *driver) reap(buf []netio.Completion, until clock.Instant, yield bool) i
 // take completions.
 func (d *driver) submit(out *Output, buf []netio.Completion) {
 	for i := range out.Jobs {
-		d.jobs.run(out.Jobs[i], d.core)
+		pool := d.jobs
+		if out.Jobs[i].Crypto {
+			pool = d.crypto
+		}
+		pool.run(out.Jobs[i], d.core)
 		out.Jobs[i] = Job{}
 	}
 	ops := out.Ops

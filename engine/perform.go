@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"millrace/raftmeta"
@@ -67,6 +68,7 @@ func (c *Core) Perform(out *Output) {
 	}
 	c.pool.GiveBack()
 	c.log.Flush(c.cfg.Log)
+	c.audit.Flush(cmp.Or(c.cfg.Audit, c.cfg.Log))
 	for i, call := range out.Calls {
 		out.Calls[i] = Call{}
 		if v := call.Run(); call.Then != nil {

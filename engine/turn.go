@@ -36,8 +36,9 @@ type Output struct {
 
 // Job is blocking or long work for a helper; Then runs on the core with its result.
 type Job struct {
-	Run  func() any
-	Then func(c *Core, v any)
+	Run    func() any
+	Then   func(c *Core, v any)
+	Crypto bool // anybody may cause it: it has a lane of its own, and cannot hold up storage
 }
 
 // Call is something short that the driver does between two turns. It must not block. Then gets its
@@ -76,7 +77,12 @@ func (t *turn) end(out *Output, next clock.Instant) {
 
 // work runs a pure function, or one that may block, on a helper.
 func (t *turn) work(run func() any, then func(c *Core, v any)) {
-	t.jobs = append(t.jobs, Job{run, then})
+	t.jobs = append(t.jobs, Job{Run: run, Then: then})
+}
+
+// workCrypto is work for handshakes and logins. It must not block.
+func (t *turn) workCrypto(run func() any, then func(c *Core, v any)) {
+	t.jobs = append(t.jobs, Job{Run: run, Then: then, Crypto: true})
 }
 
 // outside has the driver call run when the turn is over.

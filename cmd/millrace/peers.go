@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 
 	"millrace/engine"
 	"millrace/internal/cli"
+	"millrace/internal/secret"
 	"millrace/internal/vfs"
 	"millrace/raftmeta"
 	"millrace/raftmeta/controller"
@@ -121,13 +121,10 @@ func (s settings) peerSecret(p *peers) error {
 	if name == "" {
 		return nil
 	}
-	text, err := os.ReadFile(name)
-	info, failed := os.Stat(name)
-	switch p.secret = bytes.TrimSpace(text); {
-	case err != nil || failed != nil:
-		return s.refuse(setSecret, "%v", cmp.Or(err, failed))
-	case info.Mode().Perm()&0o027 != 0:
-		return s.refuse(setSecret, "others may read or write it: chmod 600")
+	text, err := secret.ReadFile(name)
+	switch p.secret = []byte(text); {
+	case err != nil:
+		return s.refuse(setSecret, "%v", err)
 	case len(p.secret) < secretLeast:
 		return s.refuse(setSecret, "want at least %d bytes, as from: openssl rand -hex 32", secretLeast)
 	}

@@ -96,6 +96,11 @@ func serveCommand() *cobra.Command {
 		o.warn(log, named)
 		o.engine.Log, o.engine.LogLevel = log, level
 		o.engine.Version = cli.Version()
+		flush, err := s.audit(o)
+		if err != nil {
+			return err
+		}
+		defer flush()
 		r := &runner{options: o, flags: f, out: cmd.OutOrStdout(), log: log, began: began}
 		return r.run(signals)
 	}

@@ -26,6 +26,7 @@ const (
 	setInsecure   = "allow.insecure"           // plaintext without authentication beyond loopback
 	setPlaintext  = "allow.plaintext.listener" // the former for listeners alone
 	setCluster    = configdef.ClusterID        // of a fresh data directory
+	setAudit      = "audit.log.file"           // logins, denials and administrative acts, as lines of JSON
 	setCache      = "cache.bytes"              // written chunks kept for readers, all cores
 	setCores      = "cores"                    // threads that serve
 	setDurability = "durability"               // fsync or write
@@ -46,7 +47,7 @@ const (
 var own = map[string]bool{
 	setAdmin: true, setInsecure: true, setPlaintext: true, setCluster: true, setCache: true, setCores: true,
 	setDurability: true, setIO: true, setJournal: true, setJournalDir: true, setJournals: true, setMemory: true,
-	setGroups: true, setSeries: true, setStall: true,
+	setGroups: true, setSeries: true, setStall: true, setAudit: true,
 	setPeers: true, setPeerBind: true, setPeerSelf: true, setSecret: true,
 }
 
@@ -109,6 +110,18 @@ func (s settings) text(name, otherwise string) string {
 		return v.value
 	}
 	return otherwise
+}
+
+// ofListener is the name under which a listener has a setting: with its own prefix and that of a SASL mechanism
+// (may be ""), with its own prefix alone, or else without any (KIP-103).
+func (s settings) ofListener(listener, mechanism, name string) string {
+	prefix := "listener.name." + strings.ToLower(listener) + "."
+	for _, full := range []string{prefix + strings.ToLower(mechanism) + "." + name, prefix + name} {
+		if _, given := s[full]; given {
+			return full
+		}
+	}
+	return name
 }
 
 // refuse is the error for an impossible value: name, value, where from, why.

@@ -9,6 +9,8 @@ const Anonymous = "User:ANONYMOUS"
 // as it likes, also when the connection is over.
 type Session struct {
 	Principal string // "" until the client has said who it is, where it must
+	Mechanism string // by which it did: that of SASL, or SSL
+	Internal  bool   // the broker's own console: no TLS, SASL, ACL or quota applies
 	ClientID  string // of the request's header
 	Host      string // the client's address, without port
 	Local     string // the address that it connected to

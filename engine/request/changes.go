@@ -1,11 +1,13 @@
 package request
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/engine/audit"
 	"millrace/protocol"
 	"millrace/raftmeta"
 	"millrace/raftmeta/configdef"
@@ -24,12 +26,29 @@ type outcome struct {
 	about         []any // names and values
 }
 
+// event has the first of what the outcome is about as its resource.
+func (o *outcome) event() audit.Event {
+	e := audit.Event{Kind: audit.Admin, OK: o.code == 0, Operation: o.done}
+	if !e.OK {
+		e.Operation, e.Why = o.refused, protocol.Code(o.code).String()
+	}
+	for i := 0; i < len(o.about); i += 2 {
+		if i == 0 {
+			e.Resource, e.Name = strings.ToUpper(fmt.Sprint(o.about[0])), fmt.Sprint(o.about[1])
+		} else {
+			e.Detail = strings.TrimSpace(fmt.Sprintf("%s %v=%v", e.Detail, o.about[i], o.about[i+1]))
+		}
+	}
+	return e
+}
+
 // tell writes the line of an outcome.
 func (rq *Request) tell(o outcome) {
 	c := rq.core
 	args := append(o.about, "principal", rq.Principal, "client", Short(rq.ClientID), "address", rq.Host,
 		"api", rq.Key.String())
 	code := protocol.Code(o.code)
+	rq.Audit(o.event())
 	if code == protocol.None {
 		c.Log.Info(o.done, append(args, "result", "OK")...)
 		return

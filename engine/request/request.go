@@ -3,6 +3,7 @@ package request
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/engine/audit"
 	"millrace/engine/conn"
 	"millrace/internal/admin/status"
 	"millrace/internal/clock"
@@ -18,6 +19,7 @@ type Core struct {
 	Stats  *status.Core
 	Log    *logbuf.Buffer
 	Seldom *logbuf.Seldom // of Log
+	Audit  *audit.Log
 	Now    func() clock.Instant
 	Work   func(run func() any, then func(v any)) // has a helper run something
 
@@ -61,6 +63,12 @@ func (c *Core) Decode(f *conn.Frame) *Request {
 
 // Conn is the connection that it came by; nil when that is over.
 func (rq *Request) Conn() *conn.Conn { return rq.core.Net.Find(rq.to) }
+
+// Audit records an event of the request.
+func (rq *Request) Audit(e audit.Event) {
+	e.API = rq.Key.String()
+	rq.core.Audit.Add(rq.Session, e)
+}
 
 // Answer sends resp, whose version is set to the request's.
 func (rq *Request) Answer(resp kmsg.Response) {

@@ -24,7 +24,7 @@ type layer struct {
 var base = []string{
 	"internal/arena", "internal/clock", "internal/logbuf", "internal/vfs", "internal/invariant", "internal/mutant",
 	"internal/heap", "internal/list", "internal/queue", "internal/spare", "internal/framed", "internal/parallel",
-	"internal/bulk",
+	"internal/bulk", "internal/secret",
 }
 
 const (
@@ -82,6 +82,7 @@ var layers = []layer{
 	{path: "internal/spare"},
 	{path: "internal/bulk", external: []string{xsys}},
 	{path: "internal/framed"},
+	{path: "internal/secret"},
 	{path: "internal/parallel"},
 	{path: "internal/deps", external: []string{"*"}},
 	{path: "internal/tidy"},
