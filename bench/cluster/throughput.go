@@ -29,6 +29,7 @@ var loads = []struct{ name, what, args string }{
 const (
 	loadTopic      = "load"
 	loadPartitions = 6
+	retained       = 768 << 20 // bytes of each: two clusters in steady memory would else fill a small disk
 	idlePartitions = 10_000
 )
 
@@ -69,11 +70,13 @@ func throughput(ctx context.Context, w *workspace.Workspace) error {
 }
 
 func warm(ctx context.Context, w *workspace.Workspace, c *brokers.Cluster) error {
+	c.Settings = map[string]string{"log.retention.check.interval.ms": "2000"}
 	if err := c.Start(ctx); err != nil {
 		return err
 	}
 	var machine unix.Sysinfo_t
-	err := errors.Join(c.Create(ctx, loadTopic, loadPartitions, "segment.bytes", fmt.Sprint(256<<20)),
+	err := errors.Join(c.Create(ctx, loadTopic, loadPartitions, "segment.bytes", fmt.Sprint(256<<20),
+		"retention.bytes", fmt.Sprint(retained), "file.delete.delay.ms", "0"),
 		unix.Sysinfo(&machine))
 	steps := []string{loads[0].args + " --duration 3s"}
 	if c.Kafka != nil { // for its compiler
