@@ -30,13 +30,21 @@ func Binary(t testing.TB) string {
 	t.Helper()
 	built.once.Do(func() {
 		if built.dir, built.err = os.MkdirTemp("", "millrace-bin"); built.err == nil {
-			built.path, built.err = process.Build(context.Background(), built.dir, "")
+			built.path, built.err = process.Build(context.Background(), built.dir, tags())
 		}
 	})
 	if built.err != nil {
 		t.Fatal(built.err)
 	}
 	return built.path
+}
+
+// tags let the program be the wrong variant that the environment names (internal/mutant).
+func tags() string {
+	if os.Getenv("MILLRACE_MUTANT") != "" {
+		return "mutants"
+	}
+	return ""
 }
 
 // Use takes a program that is there instead of building one: for TestMain.
