@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"millrace/protocol"
+	"millrace/raftmeta/acl"
 )
 
 // samples has every kind of command, with every field set.
@@ -31,6 +32,10 @@ func samples() []Command {
 		ElectLeaders{true, []protocol.TopicPartition{{Partition: 1}}},
 		Reassign{true, []Target{{protocol.TopicPartition{Partition: 1}, []protocol.NodeID{2, 1}}, {}}},
 		Unregister{3},
+		CreateACLs{[]acl.Binding{reads("a"), reads("b")}},
+		DeleteACLs{[]acl.Filter{{Binding: reads("a"), AnyHost: true}}},
+		AlterScram{[]ScramUser{{"bob", ScramSHA256}}, []Credential{alice}, [16]byte{7}, true},
+		AlterQuotas{[]QuotaEdit{{aliceAnyApp, []string{"old"}, []QuotaValue{{"rate", 1.5}}}}},
 		Purged{7, []protocol.TopicID{id(3)}},
 	}
 }

@@ -25,6 +25,10 @@ const (
 	kindElectLeaders
 	kindReassign
 	kindUnregister
+	kindCreateACLs
+	kindDeleteACLs
+	kindAlterScram
+	kindAlterQuotas
 )
 
 func (InitCluster) kind() kind         { return kindInitCluster }
@@ -43,6 +47,19 @@ func (Resign) kind() kind              { return kindResign }
 func (ElectLeaders) kind() kind        { return kindElectLeaders }
 func (Reassign) kind() kind            { return kindReassign }
 func (Unregister) kind() kind          { return kindUnregister }
+func (CreateACLs) kind() kind          { return kindCreateACLs }
+func (DeleteACLs) kind() kind          { return kindDeleteACLs }
+func (AlterScram) kind() kind          { return kindAlterScram }
+func (AlterQuotas) kind() kind         { return kindAlterQuotas }
+
+// Admits returns ErrLevel for a command that some broker of the cluster may not be able to read: in the log it would
+// stop that broker (I4).
+func (m *Image) Admits(c Command) error {
+	if c.kind() >= kindCreateACLs && m.Clustered() && m.Feature(Rules) < AccessRules {
+		return ErrLevel
+	}
+	return nil
+}
 
 // Encode makes the bytes of a log entry.
 func Encode(c Command) ([]byte, error) {
@@ -119,7 +136,11 @@ var bodies = [256]func(*reader) Command{
 	kindReassign: func(r *reader) Command {
 		return Reassign{KeepFactor: r.boolean(), Partitions: many(r, 18, readTarget)}
 	},
-	kindUnregister: func(r *reader) Command { return Unregister{ID: r.varint32()} },
+	kindUnregister:  func(r *reader) Command { return Unregister{ID: r.varint32()} },
+	kindCreateACLs:  func(r *reader) Command { return CreateACLs{Bindings: readBindings(r)} },
+	kindDeleteACLs:  func(r *reader) Command { return DeleteACLs{Filters: many(r, 10, readFilter)} },
+	kindAlterScram:  readAlterScram,
+	kindAlterQuotas: func(r *reader) Command { return AlterQuotas{Edits: many(r, 8, readQuotaEdit)} },
 }
 
 func (c InitCluster) appendBody(b []byte) []byte {

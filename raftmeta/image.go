@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"millrace/protocol"
+	"millrace/raftmeta/acl"
 )
 
 // Image is everything agreed up to one index of the log. It never changes; any thread may
@@ -27,12 +28,16 @@ type Image struct {
 	brokers    []Broker  // by id
 	features   []Feature // by name
 
+	acls        *acl.Set
+	credentials *Credentials
+	quotas      *Quotas
+
 	once   sync.Once
 	sorted []*Topic
 }
 
 // Empty is the image before the first command.
-func Empty() *Image { return &Image{} }
+func Empty() *Image { return &Image{acls: noACLs, credentials: noCredentials, quotas: noQuotas} }
 
 // Index is the log index of the last applied command.
 func (m *Image) Index() uint64 { return m.index }
@@ -171,7 +176,8 @@ func (m *Image) DeletedTopics() []*Deleted { return sortedDeleted(m.deleted) }
 func (m *Image) clone() *Image {
 	return &Image{index: m.index, clusterID: m.clusterID, nextPID: m.nextPID,
 		partitions: m.partitions, topics: m.topics, ids: m.ids, collisions: m.collisions,
-		configs: m.configs, deleted: m.deleted, brokers: m.brokers, features: m.features}
+		configs: m.configs, deleted: m.deleted, brokers: m.brokers, features: m.features,
+		acls: m.acls, credentials: m.credentials, quotas: m.quotas}
 }
 
 func sortedTopics(m hamt[string, *Topic]) []*Topic {

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"millrace/protocol"
+	"millrace/raftmeta/acl"
 )
 
 // What Propose may answer in place of an outcome.
@@ -17,6 +18,9 @@ var (
 	ErrNoLeader = errors.New("raftmeta: the quorum has no leader that answers")
 	// ErrBusy answers a proposal beyond what may wait.
 	ErrBusy = errors.New("raftmeta: too many proposals wait")
+	// ErrLevel answers a command that is newer than the finalized level of Rules.
+	ErrLevel = errors.New("ACLs, SCRAM users and quotas need the feature " + Rules +
+		" at level 2: raise it when all brokers have been upgraded")
 )
 
 // Quorum is all that the rest of the house knows of agreement.
@@ -39,6 +43,8 @@ type Outcome struct {
 	FirstProducerID int64
 	// BrokerEpoch is set for RegisterBroker and Register.
 	BrokerEpoch int64
+	// Removed has, for a DeleteACLs that succeeded, what each filter has selected.
+	Removed [][]acl.Binding
 }
 
 // Item is the outcome of one topic, resource or id.

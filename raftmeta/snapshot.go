@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 
 	"millrace/protocol"
+	"millrace/raftmeta/acl"
 )
 
 // A snapshot is the whole image:
@@ -14,7 +15,7 @@ import (
 // Everything in the body is sorted, so equal images have equal bytes.
 const (
 	snapshotMagic   = "MRIM"
-	snapshotVersion = 2 // of a cluster; 1 lacks what only that has
+	snapshotVersion = 3 // 2 lacks ACLs, credentials and quotas; 1 also what only a cluster has
 	// minPartition is the least a partition takes in a snapshot.
 	minPartition = 7
 )
@@ -32,11 +33,16 @@ type layout struct {
 var layouts = [snapshotVersion + 1]layout{
 	1: {putBroker, readBroker, putPartition, readPartition},
 	2: {putClusterBroker, readClusterBroker, putClusterPartition, readClusterPartition},
+	3: {putClusterBroker, readClusterBroker, putClusterPartition, readClusterPartition},
 }
 
+// version is the oldest that holds m, so that older programs read what has nothing new.
 func (m *Image) version() byte {
-	if m.Clustered() {
-		return snapshotVersion
+	switch {
+	case m.acls.Len()+m.credentials.Len()+m.quotas.Len() > 0 || m.credentials.bootstrapped:
+		return 3
+	case m.Clustered():
+		return 2
 	}
 	return 1
 }
@@ -59,7 +65,22 @@ func EncodeImage(m *Image) []byte {
 	b = putMany(b, res, func(b []byte, r Resource) []byte {
 		return putConfigs(putResource(b, r), m.Configs(r))
 	})
+	if m.version() >= 3 {
+		b = m.appendAccess(b)
+	}
 	return seal(b)
+}
+
+// appendAccess writes ACLs, credentials and quotas as the bodies of the commands that would make them.
+func (m *Image) appendAccess(b []byte) []byte {
+	b = CreateACLs{m.acls.Select(acl.Everything())}.appendBody(b)
+	users := m.credentials
+	b = AlterScram{Put: users.List(), Decoy: users.decoy, Bootstrap: users.bootstrapped}.appendBody(b)
+	var quotas AlterQuotas
+	for _, q := range m.quotas.List() {
+		quotas.Edits = append(quotas.Edits, QuotaEdit{Entity: q.Entity, Set: q.Values})
+	}
+	return quotas.appendBody(b)
 }
 
 // seal appends the CRC.
@@ -103,6 +124,11 @@ func DecodeImage(p []byte) (*Image, error) {
 	for range n {
 		res := readResource(&r)
 		b.m.configs = b.m.configs.set(res, readConfigs(&r))
+	}
+	if p[4] >= 3 {
+		for _, k := range []kind{kindCreateACLs, kindAlterScram, kindAlterQuotas} {
+			bodies[k](&r).apply(b)
+		}
 	}
 	if err := r.end(); err != nil {
 		return nil, err

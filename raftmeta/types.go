@@ -146,8 +146,12 @@ func (b *Broker) Can(f Feature) bool {
 }
 
 // Rules is the feature that says which commands and formats are in use. At level 0, that of a broker without
-// peers, nothing is written that a program without clusters could not read.
+// peers, nothing about clusters is written.
 const Rules = "millrace.rules"
+
+// AccessRules is the level of Rules from which a cluster may have ACLs, SCRAM credentials and quotas. A broker
+// without peers has nobody to wait for.
+const AccessRules = 2
 
 // FeatureRange is the levels of a feature that a program has.
 type FeatureRange struct {

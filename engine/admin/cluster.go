@@ -163,7 +163,7 @@ func (k *Cluster) decide(cmd raftmeta.Command, n int, validateOnly bool,
 	settle := func(img *raftmeta.Image, o raftmeta.Outcome, err error) {
 		for i := range n {
 			if err != nil {
-				each(img, i, raftmeta.Item{Code: codeOf(err)})
+				each(img, i, undecided(err))
 				continue
 			}
 			each(img, i, o.Items[i])
@@ -179,6 +179,14 @@ func (k *Cluster) decide(cmd raftmeta.Command, n int, validateOnly bool,
 	default:
 		k.core.Propose(cmd, func(o raftmeta.Outcome, err error) { settle(k.core.Image(), o, err) })
 	}
+}
+
+// undecided is codeOf, with words where an operator has to act.
+func undecided(err error) raftmeta.Item {
+	if errors.Is(err, raftmeta.ErrLevel) {
+		return raftmeta.Item{Code: protocol.UnsupportedVersion, Message: err.Error()}
+	}
+	return raftmeta.Item{Code: codeOf(err)}
 }
 
 // codeOf is what a client is told of a proposal that the quorum did not take.

@@ -154,7 +154,7 @@ func (n *Node) Propose(cmd raftmeta.Command, done func(raftmeta.Outcome, error))
 	go func() {
 		defer n.waiting.Add(-1)
 		b, err := raftmeta.Encode(cmd)
-		if err != nil {
+		if err = cmp.Or(err, n.Image().Admits(cmd)); err != nil {
 			done(raftmeta.Outcome{}, err)
 			return
 		}
