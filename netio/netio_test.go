@@ -192,3 +192,25 @@ func (h *harness) dial(addr string) *int32 {
 	h.owns(&fd)
 	return &fd
 }
+
+func TestRingCannotOpenFiles(t *testing.T) {
+	if !uringWorks {
+		t.Skip(uringWhy)
+	}
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	k, err := openRing(8, setups[:])
+	if err == nil {
+		err = k.enable()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer k.close(true)
+	const codeOpenat = 18
+	e, _ := k.slot()
+	e.OpCode = codeOpenat
+	if errno := k.submit(false); errno != 0 || k.ready() != 1 || k.cqes[0].Res != -int32(unix.EACCES) {
+		t.Errorf("submit: %v, %d completions, result %d", errno, k.ready(), k.cqes[0].Res)
+	}
+}

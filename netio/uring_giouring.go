@@ -28,8 +28,9 @@ const (
 
 	enterNoIOWait = 1 << 7 // sleeping in the ring is not waiting for a disk
 
-	registerRingFDs   = giouring.RegisterRingFDs
-	unregisterRingFDs = giouring.UnregisterRingFDs
+	registerRestrictions = giouring.RegisterRestrictions
+	registerRingFDs      = giouring.RegisterRingFDs
+	unregisterRingFDs    = giouring.UnregisterRingFDs
 
 	// kernelWorkers bounds the threads that the kernel makes for ops of a ring that block. By
 	// itself it would take as many as the process may have.
@@ -70,6 +71,10 @@ const (
 	codeCancel  = giouring.OpAsyncCancel
 	codeMessage = giouring.OpMsgRing
 )
+
+// codes are all of them, those of kernel 6.1 last.
+var codes = []uint8{codeNop, codeAccept, codeRecv, codePoll, codeSend, codeSendmsg, codeRead, codeWrite, codeWritev,
+	codeSync, codeClose, codeCancel, codeMessage, codeLend, codeLendmsg}
 
 const featNeeded = giouring.FeatNoDrop | giouring.FeatSubmitStable | giouring.FeatFastPoll |
 	giouring.FeatExtArg | giouring.FeatCQESkip
@@ -205,6 +210,11 @@ func (k *kring) adopt() error {
 // enable binds the ring to the calling thread and registers its descriptor there,
 // which saves a table look-up in every enter.
 func (k *kring) enable() error {
+	if k.restrict(codes) != 0 { // an older kernel refuses a list with codes that it does not know
+		if errno := k.restrict(codes[:len(codes)-2]); errno != 0 {
+			return fmt.Errorf("netio: restrict ring: %w", errno)
+		}
+	}
 	if _, err := k.ring.EnableRings(); err != nil {
 		return fmt.Errorf("netio: enable ring: %w", err)
 	}
