@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"millrace/internal/mutant"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -11,7 +13,7 @@ import (
 // counts, which it holds against one byte per element only: up to some hundred times
 // what the bytes justify. So the body's shape is walked first (Elements).
 func Decode(key Key, version int16, body []byte) (kmsg.Request, error) {
-	if _, err := Elements(key, version, body); err != nil {
+	if _, err := Elements(key, version, body); err != nil && !mutant.TrustCounts {
 		return nil, err
 	}
 	req := kmsg.RequestForKey(int16(key))

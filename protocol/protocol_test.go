@@ -126,7 +126,7 @@ func TestShapesTakeWhatKmsgWrites(t *testing.T) {
 
 // kmsg bounds a count by the bytes that remain, one per element; a count near that
 // bound makes it allocate structs of a hundred bytes each. The walk is what stops it.
-func TestLyingCountsAllocateNothing(t *testing.T) {
+func TestCVE_2022_34917_LyingCountsAllocateNothing(t *testing.T) {
 	const size = 8 << 20
 	body := binary.BigEndian.AppendUint32(nil, size-1000)
 	body = append(body, make([]byte, size)...)
@@ -144,17 +144,20 @@ func TestLyingCountsAllocateNothing(t *testing.T) {
 	}
 }
 
-func TestTooManyIsRefused(t *testing.T) {
+func TestCVE_2026_111108_TooManyEntries(t *testing.T) {
 	// DescribeGroups v0: an array of strings, all empty.
-	many := binary.BigEndian.AppendUint32(nil, MaxElements+1)
-	many = append(many, make([]byte, 2*(MaxElements+1))...)
+	many := binary.BigEndian.AppendUint32(nil, MaxEntries+1)
+	many = append(many, make([]byte, 2*(MaxEntries+1))...)
 	if _, err := Elements(DescribeGroups, 0, many); !errors.Is(err, ErrTooMany) {
-		t.Errorf("%d elements: %v", MaxElements+1, err)
+		t.Errorf("%d elements: %v", MaxEntries+1, err)
 	}
-	binary.BigEndian.PutUint32(many, MaxElements)
-	if n, err := Elements(DescribeGroups, 0, many); n != MaxElements || err != nil {
-		t.Errorf("%d elements: %d, %v", MaxElements, n, err)
+	binary.BigEndian.PutUint32(many, MaxEntries)
+	if n, err := Elements(DescribeGroups, 0, many); n != MaxEntries || err != nil {
+		t.Errorf("%d elements: %d, %v", MaxEntries, n, err)
 	}
+}
+
+func TestCVE_2026_111115_TooManyTags(t *testing.T) {
 	// DeleteGroups v2: no groups, then tags.
 	tags := binary.AppendUvarint([]byte{1}, MaxTags+1)
 	for i := range MaxTags + 1 {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"millrace/internal/invariant"
+	"millrace/internal/mutant"
 )
 
 //go:embed shapes.txt
@@ -22,6 +23,9 @@ const (
 	// MaxElements is how many elements a body's arrays and tag buffers may have, all
 	// together. Kafka 4.4 allows as many in each array.
 	MaxElements = 1_000_000
+	// MaxEntries is how many of them may be more than a number. Each takes some hundred bytes of the heap until it is
+	// answered, and its sender as little as one.
+	MaxEntries = 200_000
 	// MaxTags is Kafka 4.4's limit for one tag buffer.
 	MaxTags = 10_000
 	// maxString is how long a string may be, also where its length is written as a number
@@ -78,6 +82,7 @@ type walker struct {
 	version  int16
 	flexible bool
 	elements int
+	entries  int
 	err      error
 }
 
@@ -201,6 +206,9 @@ func (w *walker) array(s *shape) {
 		w.skip(n * int64(element.size))
 		return
 	}
+	if w.entries += int(n); w.entries > MaxEntries && !mutant.AnyEntries {
+		w.fail(ErrTooMany)
+	}
 	for ; n > 0 && w.err == nil; n-- {
 		w.value(element)
 	}
@@ -211,7 +219,8 @@ func (w *walker) array(s *shape) {
 func (w *walker) tags(fields []shape, known int) {
 	n := w.uvarint()
 	w.elements += int(n)
-	if n > MaxTags || w.elements > MaxElements {
+	w.entries += int(n)
+	if n > MaxTags && !mutant.AnyTags || w.elements > MaxElements || n > 0 && w.entries > MaxEntries {
 		w.fail(ErrTooMany)
 	}
 	for ; n > 0 && w.err == nil; n-- {

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/request"
+	"millrace/internal/mutant"
 	"millrace/protocol"
 	"millrace/raftmeta"
 )
@@ -24,8 +25,8 @@ func (k *Cluster) DescribeQuorum(rq *request.Request, req *kmsg.DescribeQuorumRe
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
-	if t := req.Topics; len(t) != 1 || t[0].Topic != raftmeta.ClusterMetadata || len(t[0].Partitions) != 1 ||
-		t[0].Partitions[0].Partition != 0 {
+	if t := req.Topics; len(t) != 1 && !mutant.FirstUnchecked || t[0].Topic != raftmeta.ClusterMetadata ||
+		len(t[0].Partitions) != 1 || t[0].Partitions[0].Partition != 0 {
 		rq.Answer(resp)
 		return
 	}

@@ -54,7 +54,7 @@ func (c *Core) Decode(f *conn.Frame) *Request {
 		return rq
 	}
 	var err error
-	if rq.Message, err = protocol.Decode(f.Key, f.Version, append([]byte(nil), f.Body...)); err != nil {
+	if rq.Message, err = protocol.Decode(f.Key, f.Version, append([]byte(nil), f.Body...)); err != nil || repetitive(rq.Message) {
 		c.Net.Malformed(f)
 		return nil
 	}

@@ -181,7 +181,7 @@ func TestRawSnappyAndManyFrames(t *testing.T) {
 }
 
 // A few bytes that claim to be very many must not make anything allocate as many.
-func TestBombs(t *testing.T) {
+func TestCVE_2026_111073_Bombs(t *testing.T) {
 	zeros := make([]byte, 64<<20)
 	for _, codec := range []Codec{Gzip, Snappy, LZ4, Zstd} {
 		bomb, err := deflate(make([]byte, HeaderSize), zeros, codec, DefaultLevel)

@@ -13,7 +13,9 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
+	"millrace/internal/arena"
 	"millrace/internal/invariant"
+	"millrace/internal/mutant"
 )
 
 // Errors of Inflate.
@@ -65,6 +67,20 @@ func (v View) Inflate(dst []byte, limit int) ([]byte, error) {
 	return nil, ErrCodec
 }
 
+// heapInflated is more than nearly all honest batches become.
+const heapInflated = 4 << 20
+
+// borrowInflated is Inflate for what clients send. What becomes large lies off the heap until free is called: buffers
+// that double and wait for the collector would take several times the limit.
+func (v View) borrowInflated(limit int) (plain []byte, free func(), err error) {
+	if plain, err = v.Inflate(nil, min(limit, heapInflated)); !errors.Is(err, ErrTooBig) || limit <= heapInflated {
+		return plain, func() {}, err
+	}
+	mem, free := arena.Alone(limit + 1)
+	plain, err = v.Inflate(mem, limit)
+	return plain, free, err
+}
+
 // readAll appends all of r to dst, growing by what really arrives.
 func readAll(dst []byte, r io.Reader, limit int) ([]byte, error) {
 	for idle := 0; idle < 100; idle++ {
@@ -78,7 +94,7 @@ func readAll(dst []byte, r io.Reader, limit int) ([]byte, error) {
 		if n > 0 {
 			idle = 0
 		}
-		if len(dst) > limit {
+		if len(dst) > limit && !mutant.InflateAll {
 			return nil, ErrTooBig
 		}
 		if err == io.EOF {
@@ -163,7 +179,7 @@ func inflateZstd(dst, src []byte, limit int) ([]byte, error) {
 		}
 		size = max(int(h.FrameContentSize), 1)
 	}
-	for size = min(size, limit); ; size = min(2*size, limit) {
+	for size = min(max(size, cap(dst)), limit); ; size = min(2*size, limit) {
 		if cap(dst) < size {
 			dst = make([]byte, 0, size)
 		}

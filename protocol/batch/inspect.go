@@ -16,12 +16,16 @@ type RecordFault struct {
 	Message string
 }
 
+// faultsMax bounds what is said of one batch: a small one can hold millions of bad records.
+const faultsMax = 100_000
+
 // Inspect looks at every record of a batch that Validate let through, inflating at
 // most limit bytes: structure, offsets, and, where the topic asks for them, keys and
 // times. The greatest time of a good batch becomes that of its records, in place. It
 // allocates and belongs off the cores.
 func Inspect(v View, l *Limits, limit int) (protocol.Code, []RecordFault) {
-	plain, err := v.Inflate(nil, limit)
+	plain, free, err := v.borrowInflated(limit)
+	defer free()
 	if err != nil {
 		return inflateCode(err), nil
 	}
@@ -29,6 +33,7 @@ func Inspect(v View, l *Limits, limit int) (protocol.Code, []RecordFault) {
 	code := protocol.None
 	greatest, bad := checkRecords(v, plain, func(r *Record) {
 		switch {
+		case len(faults) == faultsMax:
 		case l.Compacted && r.Key == nil:
 			if code == protocol.None {
 				code = protocol.InvalidRecord

@@ -12,7 +12,8 @@ import (
 // as Kafka makes it. Limit bounds what the records may inflate to. It allocates and
 // belongs off the cores.
 func Recompress(v View, to Codec, level, limit int) (View, protocol.Code) {
-	plain, err := v.Inflate(nil, limit)
+	plain, free, err := v.borrowInflated(limit)
+	defer free()
 	if err != nil {
 		return nil, inflateCode(err)
 	}
@@ -20,7 +21,7 @@ func Recompress(v View, to Codec, level, limit int) (View, protocol.Code) {
 	if code != protocol.None {
 		return nil, code
 	}
-	out := make([]byte, HeaderSize, HeaderSize+len(plain))
+	out := make([]byte, HeaderSize, HeaderSize+min(len(plain), heapInflated))
 	copy(out, v[:HeaderSize])
 	out, err = deflate(out, plain, to, level)
 	if err != nil {

@@ -121,7 +121,7 @@ func Open(o Options) (*Quorum, error) {
 
 // openGuarded opens the log, whose library may panic, and tells of some failures only by a message.
 func openGuarded(o Options, l *latch) (*store, error) {
-	if err := os.MkdirAll(o.Dir, 0o755); err != nil {
+	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("hraft: open: %w", err)
 	}
 	words := &logger{to: o.Log, name: "raft-wal", onError: func(msg string, args []any) {

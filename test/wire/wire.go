@@ -36,8 +36,11 @@ func Dial(addr string, patience time.Duration) (*Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("wire: %w", err)
 	}
-	return &Conn{Conn: c, patience: patience}, nil
+	return Over(c, patience), nil
 }
+
+// Over uses a connection that is there.
+func Over(c net.Conn, patience time.Duration) *Conn { return &Conn{Conn: c, patience: patience} }
 
 // Ask is Send and Take.
 func (c *Conn) Ask(req kmsg.Request) (kmsg.Response, error) {
