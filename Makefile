@@ -111,6 +111,11 @@ diff-kafka: build ## ask a real Apache Kafka anew what test/diff has recorded, a
 corrupt: build ## N damages (flipped bits, cuts, losses) of data at rest: found, or harmless, never served
 	go run ./test/corrupt -n $(N) -bin bin/millrace
 
+.PHONY: hostile
+hostile: build ## slow clients, floods and bombs beside honest clients; the tests of known vulnerabilities fail on their mutants
+	go test -count=1 -v -timeout 20m -tags mutants ./test/hostile
+	go run ./test/hostile
+
 soak: build ## mixed load and clean restarts for MIN minutes: nothing is lost, nothing grows
 	go run ./test/chaos -f soak -n $(MIN) -io $(IO) -v -bin bin/millrace
 

@@ -234,3 +234,13 @@ func (p *Process) Wait(within time.Duration) (code int, err error) {
 		return -1, fmt.Errorf("process: no end within %v\n%s", within, p.LastWords())
 	}
 }
+
+// Status is a number of /proc/PID/status; sizes are in KiB.
+func (p *Process) Status(name string) (n int64, err error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
+	if err == nil {
+		_, rest, _ := strings.Cut(string(text), name+":")
+		_, err = fmt.Sscan(rest, &n)
+	}
+	return n, err
+}

@@ -133,14 +133,10 @@ func (p *Process) Resident(t testing.TB) int64 { return p.status(t, "VmRSS") << 
 func (p *Process) Threads(t testing.TB) int64 { return p.status(t, "Threads") }
 
 // status is a number that the kernel tells of the process.
-func (p *Process) status(t testing.TB, name string) (n int64) {
+func (p *Process) status(t testing.TB, name string) int64 {
 	t.Helper()
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
+	n, err := p.Status(name)
 	if err != nil {
-		t.Fatal(err)
-	}
-	_, rest, _ := strings.Cut(string(text), name+":")
-	if _, err := fmt.Sscan(rest, &n); err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
 	return n
