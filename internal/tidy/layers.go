@@ -56,13 +56,16 @@ var layers = []layer{
 		project:  []string{"replication", "raftmeta", "netio", "segment", "protocol", "internal/admin/status"},
 		external: []string{kmsg, klaus, lz4, crc, xsys},
 	},
-	{path: "loadgen", project: []string{"protocol", "netio"}, external: []string{franz, hdr, crc, proc, xsys}},
-	{path: "loadgen/workload", external: []string{yaml}},
+	{
+		path: "loadgen", project: []string{"protocol", "netio", "internal/profile"},
+		external: []string{franz, hdr, crc, proc, xsys},
+	},
+	{path: "loadgen/workload", project: []string{"internal/profile"}, external: []string{yaml}},
 	{
 		path: "cmd",
 		project: []string{
 			"engine", "loadgen", "bench", "raftmeta", "segment", "netio", "protocol", "internal/cli", "internal/admin",
-			"internal/kafkadir",
+			"internal/kafkadir", "internal/profile",
 		},
 		external: []string{"github.com/spf13/cobra", xsys},
 	},
@@ -85,10 +88,14 @@ var layers = []layer{
 	{path: "internal/secret"},
 	{path: "internal/parallel"},
 	{path: "internal/deps", external: []string{"*"}},
+	{
+		path: "internal/profile", project: []string{"raftmeta/configdef", "internal/jaas", "internal/tlsio/keystore"},
+		external: []string{franz, "golang.org/x/oauth2"},
+	},
 	{path: "internal/tidy"},
 	{path: "internal/cli/dump", project: []string{"internal/cli", "segment"}, external: []string{"github.com/spf13"}},
 	{
-		path: "internal/cli", project: []string{"netio", "internal/admin/status"},
+		path: "internal/cli", project: []string{"netio", "internal/admin/status", "internal/profile"},
 		external: []string{"github.com/spf13", franz, xsys},
 	},
 	{path: "internal/admin", project: []string{"protocol"}, external: []string{"github.com/prometheus", kmsg}},
