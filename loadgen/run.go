@@ -41,6 +41,7 @@ func Run(ctx context.Context, asked *workload.Workload, observers ...result.Obse
 	if err != nil {
 		return nil, errors.Join(err, remove(w, p.Made))
 	}
+	chooseClient(ctx, w)
 	if w.Backlog > 0 {
 		w.Notes = append(w.Notes, "readers begin when the backlog is written: their rates are over all of the run, "+
 			"also before; how long they took to catch up is told apart")
@@ -83,10 +84,28 @@ func Run(ctx context.Context, asked *workload.Workload, observers ...result.Obse
 	return r, err
 }
 
+// chooseClient takes franz where logins end before the load does: the raw client does not renew them.
+func chooseClient(ctx context.Context, w *workload.Workload) {
+	if w.Client != workload.Raw {
+		return
+	}
+	const drain = 15 * time.Second // for preparing, and for the last answers
+	lifetime := cluster.SessionLifetime(ctx, w)
+	if lifetime <= 0 || lifetime > w.Warmup+w.Duration+drain {
+		return
+	}
+	outcome := "the client is franz, which does"
+	if w.Client = workload.Franz; w.Check() != nil {
+		w.Client, outcome = workload.Raw, "connections that the broker closes then count as errors"
+	}
+	w.Notes = append(w.Notes, fmt.Sprintf("a login holds for %v here, and the raw client does not renew it: %s",
+		lifetime, outcome))
+}
+
 // costIsTold reads the broker's cost once, so that a wrong process or address is told before topics
 // are made.
 func costIsTold(ctx context.Context, w *workload.Workload) error {
-	cost, err := result.NewCostSource(w.BrokerPid, w.Admin)
+	cost, err := cluster.CostSource(w)
 	if err == nil && cost != nil {
 		_, err = cost.Read(ctx)
 	}

@@ -2,10 +2,10 @@ package main
 
 import (
 	"errors"
-	"os"
 	"strconv"
 	"strings"
 
+	"millrace/internal/profile"
 	"millrace/loadgen/workload"
 
 	"github.com/spf13/cobra"
@@ -45,7 +45,11 @@ func addOption(cmd *cobra.Command, o workload.Option, v interface {
 	String() string
 	Type() string
 }) {
-	flag := cmd.Flags().VarPF(v, o.Name, "", o.Usage)
+	short := ""
+	if o.Name == profile.Property {
+		short = "X"
+	}
+	flag := cmd.Flags().VarPF(v, o.Name, short, o.Usage)
 	if o.Bool() {
 		flag.NoOptDefVal = "true"
 	}
@@ -82,6 +86,9 @@ type overrideValue struct {
 
 func (v overrideValue) Set(text string) error {
 	w := workload.New(workload.EndToEnd)
+	if before := v.to[v.o.Name]; before != "" && v.o.Name == profile.Property {
+		text = before + v.o.Separator() + text
+	}
 	v.to[v.o.Name] = text
 	return bare(v.o.Set(&w, text), text)
 }
@@ -93,15 +100,6 @@ func (to overrides) add(cmd *cobra.Command) {
 	cmd.Flags().SortFlags = false
 	for _, o := range workload.Options() {
 		addOption(cmd, o, overrideValue{o, to})
-	}
-}
-
-// passwordFromEnvironment is where a password belongs: a command line is seen by everybody.
-const passwordFromEnvironment = "LOADGEN_PASSWORD"
-
-func environment(w *workload.Workload) {
-	if w.SASL.Mechanism != "" && w.SASL.Password == "" {
-		_ = w.SASL.Password.Set(os.Getenv(passwordFromEnvironment))
 	}
 }
 

@@ -48,7 +48,7 @@ func TestWrongCommandLines(t *testing.T) {
 		"produce --brokers nowhere":       `--brokers: "nowhere": want host:port`,
 		"produce --duration 5":            "want a time with its unit",
 		"produce --client java":           "want one of raw, franz",
-		"produce --tls":                   "use --client franz",
+		"produce --idempotence":           "use --client franz",
 		"produce --threads 9 --topic a/b": "--topic",
 		"e2e --size 8":                    "--size: 8: a value must hold the stamp",
 		"txn --client raw":                "--client: transactions are made by --client franz only",
@@ -103,7 +103,7 @@ func TestARunAndItsFiles(t *testing.T) {
 	s := stub.ForTest(t, stub.Options{Keep: 1 << 30})
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
-	t.Setenv(passwordFromEnvironment, "s3cret")
+	t.Setenv("LOADGEN_PASSWORD", "s3cret")
 	code, stdout, stderr := invoke(t, context.Background(), "e2e", "--brokers", s.Addr(0), "--create", "--delete",
 		"--rate", "1000", "--warmup", "100ms", "--duration", "500ms", "--name", "ours", "--json", "-o", at("r.json"),
 		"--hlog", at("r.hlog"), "--html", at("r.html"))

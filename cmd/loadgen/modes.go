@@ -62,7 +62,6 @@ func modeCommand(m mode) *cobra.Command {
 		Use: string(m.of), Short: m.short, Long: m.long, Example: m.example, GroupID: "load",
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			environment(&w)
 			// Leaders move there, and the raw client takes each redirection for a failure.
 			if given := cmd.Flags().Changed; w.Mode == workload.Verify && !given("client") &&
 				(w.Replication > 1 || len(w.Brokers) > 1) {

@@ -59,9 +59,6 @@ func (s *scenarioRun) run(cmd *cobra.Command, args []string) error {
 	if s.file != "" || s.hlog != "" {
 		return misused("loadgen run may have several results: --dir writes them all")
 	}
-	if s.given["password"] == "" && os.Getenv(passwordFromEnvironment) != "" && s.given["sasl"] != "" {
-		s.given["password"] = os.Getenv(passwordFromEnvironment)
-	}
 	file, err := workload.ReadScenario(args[0], s.given)
 	if err != nil {
 		return &failure{exitUsage, err}

@@ -38,7 +38,8 @@ type sweepOptions struct {
 // inherited are the options of a load that all steps of a sweep share.
 var inherited = []string{"brokers", "topic", "topic-config", "replication", "client", "threads", "seed", "arrival",
 	"codec", "random-bytes", "warmup", "duration", "interval", "broker-pid", "admin", "linger", "idempotence",
-	"tls", "tls-ca", "tls-cert", "tls-key", "tls-server-name", "tls-insecure", "sasl", "user", "password"}
+	"tls", "tls-ca", "tls-cert", "tls-key", "tls-server-name", "tls-insecure", "sasl", "user", "password",
+	"profile", "command-config", "property", "token-file", "admin-token-file"}
 
 func sweepCommand() *cobra.Command {
 	o := &sweepOptions{base: workload.New(workload.Produce), search: plan.DefaultSearch}
@@ -121,7 +122,6 @@ func (o *sweepOptions) run(cmd *cobra.Command) error {
 	if err == nil {
 		err = objectives.Check(configs)
 	}
-	environment(&o.base)
 	for i := 0; err == nil && i < len(configs); i++ {
 		err = (&plan.Load{Base: o.base}).Check(configs[i])
 	}

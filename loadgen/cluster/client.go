@@ -1,23 +1,19 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strings"
 	"syscall"
 	"time"
 
+	"millrace/loadgen/result"
 	"millrace/loadgen/workload"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 const (
@@ -28,54 +24,44 @@ const (
 
 // common are the options of every client of a load.
 func common(w *workload.Workload) ([]kgo.Opt, error) {
-	opts := []kgo.Opt{
-		kgo.SeedBrokers(w.Brokers...), kgo.ClientID("loadgen"),
+	p, err := w.Connection.Open()
+	if err != nil {
+		return nil, fmt.Errorf("loadgen: %w", err)
+	}
+	return append(p.ClientOptions(dialTimeout), kgo.SeedBrokers(w.Brokers...), kgo.ClientID("loadgen"),
 		kgo.SoftwareNameAndVersion("loadgen", "1"), kgo.DisableClientMetrics(),
-		kgo.DialTimeout(dialTimeout), kgo.MetadataMinAge(250 * time.Millisecond),
-	}
-	if w.TLS.On {
-		c, err := tlsConfig(&w.TLS)
-		if err != nil {
-			return nil, err
-		}
-		d := &tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: c}
-		opts = append(opts, kgo.Dialer(d.DialContext))
-	}
-	s := &w.SASL
-	switch s.Mechanism {
-	case workload.Plain:
-		opts = append(opts, kgo.SASL(plain.Auth{User: s.User, Pass: string(s.Password)}.AsMechanism()))
-	case workload.ScramSHA256:
-		opts = append(opts,
-			kgo.SASL(scram.Auth{User: s.User, Pass: string(s.Password)}.AsSha256Mechanism()))
-	case workload.ScramSHA512:
-		opts = append(opts,
-			kgo.SASL(scram.Auth{User: s.User, Pass: string(s.Password)}.AsSha512Mechanism()))
-	}
-	return opts, nil
+		kgo.MetadataMinAge(250*time.Millisecond)), nil
 }
 
-func tlsConfig(t *workload.TLS) (*tls.Config, error) {
-	c := &tls.Config{ServerName: t.ServerName, InsecureSkipVerify: t.Insecure,
-		MinVersion: tls.VersionTLS12}
-	if t.CA != "" {
-		pem, err := os.ReadFile(t.CA)
-		if err != nil {
-			return nil, fmt.Errorf("loadgen: --tls-ca: %w", err)
-		}
-		c.RootCAs = x509.NewCertPool()
-		if !c.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("loadgen: --tls-ca: %s has no certificate in PEM", t.CA)
+// CostSource reads what the load's broker uses; nil when that is not asked for.
+func CostSource(w *workload.Workload) (*result.CostSource, error) {
+	p, err := w.Connection.Open()
+	if err != nil {
+		return nil, fmt.Errorf("loadgen: %w", err)
+	}
+	s, err := result.NewCostSource(w.BrokerPid, w.Admin)
+	if s != nil {
+		s.Client = p.HTTP()
+	}
+	return s, err
+}
+
+// SessionLifetime is for how long a login holds at the first broker that accepts one; 0: for ever, or
+// there is none.
+func SessionLifetime(ctx context.Context, w *workload.Workload) time.Duration {
+	p, err := w.Connection.Open()
+	if err != nil || !p.Authenticates() {
+		return 0
+	}
+	for _, addr := range w.Brokers {
+		within, cancel := context.WithTimeout(ctx, dialTimeout)
+		lifetime, err := p.Lifetime(within, addr)
+		cancel()
+		if err == nil {
+			return lifetime
 		}
 	}
-	if t.Cert != "" {
-		pair, err := tls.LoadX509KeyPair(t.Cert, t.Key)
-		if err != nil {
-			return nil, fmt.Errorf("loadgen: --tls-cert: %w", err)
-		}
-		c.Certificates = []tls.Certificate{pair}
-	}
-	return c, nil
+	return 0
 }
 
 // NewClient is a client with the load's common options and more.
@@ -113,23 +99,9 @@ func reach(ctx context.Context, cl *kgo.Client, w *workload.Workload) error {
 	if errors.As(err, &unknown) && unknown.IsNotFound {
 		return fmt.Errorf("loadgen: nobody knows the host %s: is --brokers right?", unknown.Name)
 	}
-	return fmt.Errorf("loadgen: no way to a broker at %s: %w%s", strings.Join(w.Brokers, ", "), err, hint(w, err))
-}
-
-// hint says what the words of an error often mean.
-func hint(w *workload.Workload, err error) string {
-	text := err.Error()
-	switch {
-	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		return " (user or password are wrong, or the user does not exist)"
-	case errors.Is(err, kerr.IllegalSaslState):
-		return " (this listener may not want SASL at all: leave out --sasl)"
-	case errors.Is(err, kerr.UnsupportedSaslMechanism):
-		return " (the broker does not offer this SASL mechanism)"
-	case !w.TLS.On && (strings.Contains(text, "EOF") || strings.Contains(text, "reset by peer")):
-		return " (if this listener speaks TLS or wants SASL, say so: --tls, --sasl)"
-	case w.TLS.On && strings.Contains(text, "first record does not look like a TLS handshake"):
-		return " (this listener does not speak TLS: leave out --tls)"
+	p, _ := w.Connection.Open() // the client was made by it
+	if words := cmp.Or(p.Refusal(err), p.HangUp(err)); words != "" {
+		err = errors.New(words)
 	}
-	return ""
+	return fmt.Errorf("loadgen: no way to a broker at %s: %w", strings.Join(w.Brokers, ", "), err)
 }

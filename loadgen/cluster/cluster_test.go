@@ -2,17 +2,10 @@ package cluster
 
 import (
 	"context"
-	"crypto/tls"
-	"encoding/pem"
 	"errors"
-	"net"
-	"net/http"
-	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"millrace/loadgen/stub"
 	"millrace/loadgen/workload"
@@ -67,7 +60,7 @@ func TestPrepareSaysWhatIsWrong(t *testing.T) {
 		"is not there":    {func(w *workload.Workload) { w.Create = false }, "--create makes it"},
 		"too small":       {func(w *workload.Workload) { w.Topic, w.Consumers, w.Mode = "old", 3, workload.Consume }, "3 in a group for 2 partitions"},
 		"no transactions": {func(w *workload.Workload) { *w = workload.New(workload.Txn); w.Brokers, w.Create = s.Addrs(), true }, "has no transactions"},
-		"no CA":           {func(w *workload.Workload) { w.TLS.On, w.TLS.CA = true, os.DevNull }, "has no certificate"},
+		"no CA":           {func(w *workload.Workload) { _ = w.Set("tls-ca", os.DevNull) }, "--tls-ca: /dev/null: neither PEM"},
 	} {
 		w := onStub(s)
 		w.Topic = "new"
@@ -89,36 +82,5 @@ func TestPrepareSaysWhatIsWrong(t *testing.T) {
 	}
 	if err := Remove(context.Background(), w, w.TopicNames()); !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		t.Errorf("removed twice: %v", err)
-	}
-}
-
-// TestTLS holds the configuration to a server with a certificate that only its own CA signs.
-func TestTLS(t *testing.T) {
-	srv := httptest.NewTLSServer(http.NotFoundHandler())
-	defer srv.Close()
-	ca := filepath.Join(t.TempDir(), "ca.pem")
-	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw})
-	if err := os.WriteFile(ca, text, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []struct {
-		options workload.TLS
-		good    bool
-	}{
-		{workload.TLS{On: true}, false}, {workload.TLS{On: true, Insecure: true}, true}, {workload.TLS{On: true, CA: ca}, true},
-		{workload.TLS{On: true, CA: ca, ServerName: "example.com"}, true}, {workload.TLS{On: true, CA: ca, ServerName: "other"}, false},
-	} {
-		config, err := tlsConfig(&c.options)
-		if err != nil {
-			t.Fatal(err)
-		}
-		d := tls.Dialer{NetDialer: &net.Dialer{Timeout: 5 * time.Second}, Config: config}
-		conn, err := d.Dial("tcp", srv.Listener.Addr().String())
-		if (err == nil) != c.good {
-			t.Errorf("%+v: %v", c.options, err)
-		}
-		if err == nil {
-			_ = conn.Close()
-		}
 	}
 }

@@ -112,6 +112,8 @@ func waitForLeaders(ctx context.Context, cl *kgo.Client, w *workload.Workload, m
 			return ctx.Err()
 		case !w.Create && errors.Is(err, kerr.UnknownTopicOrPartition):
 			return fmt.Errorf("%w; --create makes it", err)
+		case errors.Is(err, kerr.TopicAuthorizationFailed):
+			return err
 		case time.Now().After(until):
 			return fmt.Errorf("loadgen: not all partitions have a leader: %w", err)
 		}

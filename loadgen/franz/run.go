@@ -82,7 +82,7 @@ func (f *failure) get() error {
 // Partial; an error comes with a result when it is ledger.ErrWrong, and alone when the load could
 // not begin.
 func Run(ctx context.Context, w *workload.Workload, observers ...result.Observer) (*result.Run, error) {
-	cost, err := result.NewCostSource(w.BrokerPid, w.Admin)
+	cost, err := cluster.CostSource(w)
 	if err != nil {
 		return nil, err
 	}

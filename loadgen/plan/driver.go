@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"millrace/loadgen/cluster"
 	"millrace/loadgen/result"
 	"millrace/loadgen/workload"
 )
@@ -64,10 +65,11 @@ const flushCounter = "millrace_commit_duration_seconds_count"
 
 // Flushes reads them from the admin address, where there is one.
 func (l *Load) Flushes(ctx context.Context) float64 {
-	if l.Base.Admin == "" {
+	source, err := cluster.CostSource(&l.Base)
+	if err != nil || l.Base.Admin == "" {
 		return 0
 	}
 	// A broker that does not tell is no reason to end a sweep.
-	told, _ := result.Scrape(ctx, "http://"+l.Base.Admin+"/metrics", flushCounter)
+	told, _ := source.Scrape(ctx, flushCounter)
 	return told[flushCounter]
 }

@@ -25,7 +25,7 @@ var errOrder = errors.New("raw: an answer out of order")
 
 // conn is one non-blocking connection with frames on it.
 type conn struct {
-	fd   int
+	socket
 	in   []byte // received, not yet consumed: in[head:tail]
 	head int
 	tail int
@@ -105,8 +105,8 @@ func dial(addr string) (fd int, err error) {
 	}
 }
 
-func newConn(fd, receive int) *conn {
-	return &conn{fd: fd, in: make([]byte, receive), out: make([][]byte, 0, maxIovecs),
+func newConn(s socket, receive int) *conn {
+	return &conn{socket: s, in: make([]byte, receive), out: make([][]byte, 0, maxIovecs),
 		iov: make([]unix.Iovec, maxIovecs)}
 }
 
@@ -121,7 +121,7 @@ func (c *conn) open() bool { return c.fd >= 0 }
 
 func (c *conn) close() {
 	if c.fd >= 0 {
-		_ = unix.Close(c.fd)
+		c.socket.close()
 		c.reset(-1)
 	}
 }
@@ -132,29 +132,38 @@ func (c *conn) queue(frame []byte) { c.out = append(c.out, frame) }
 // flush sends as much as the socket takes; full says that some is left.
 func (c *conn) flush() (full bool, err error) {
 	for len(c.out) > 0 {
-		n := min(len(c.out), len(c.iov))
-		for i := range n {
-			b := c.out[i]
-			if i == 0 {
-				b = b[c.sent:]
-			}
-			c.iov[i].Base = &b[0]
-			c.iov[i].SetLen(len(b))
-		}
-		w, _, errno := unix.RawSyscall(unix.SYS_WRITEV, uintptr(c.fd),
-			uintptr(unsafe.Pointer(&c.iov[0])), uintptr(n))
-		switch errno {
-		case 0:
+		switch n, err := c.write(); err {
+		case nil:
+			c.gone(n)
 		case unix.EAGAIN:
 			return true, nil
 		case unix.EINTR:
-			continue
 		default:
-			return false, fmt.Errorf("raw: send: %w", errno)
+			return false, fmt.Errorf("raw: send: %w", err)
 		}
-		c.gone(int(w))
 	}
 	return false, nil
+}
+
+// write sends once from the queue.
+func (c *conn) write() (int, error) {
+	if c.tls != nil {
+		return c.tls.write(c.out, c.sent)
+	}
+	n := min(len(c.out), len(c.iov))
+	for i := range n {
+		b := c.out[i]
+		if i == 0 {
+			b = b[c.sent:]
+		}
+		c.iov[i].Base = &b[0]
+		c.iov[i].SetLen(len(b))
+	}
+	w, _, errno := unix.RawSyscall(unix.SYS_WRITEV, uintptr(c.fd), uintptr(unsafe.Pointer(&c.iov[0])), uintptr(n))
+	if errno != 0 {
+		return 0, errno
+	}
+	return int(w), nil
 }
 
 // gone takes n sent bytes off the queue.
@@ -181,6 +190,11 @@ func (c *conn) receive() (more bool, err error) {
 		c.room()
 	}
 	free := c.in[c.tail:]
+	if c.tls != nil {
+		n, err := c.tls.read(free)
+		c.tail += n
+		return n == len(free), err
+	}
 	for {
 		n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(c.fd),
 			uintptr(unsafe.Pointer(&free[0])), uintptr(len(free)), 0, 0, 0)

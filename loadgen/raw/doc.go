@@ -2,8 +2,8 @@
 // sent as they are, and only what tells success from failure is read of the answers. Threads, each
 // with one epoll over its connections, serve everything.
 //
-// Not its job: being a Kafka client. It has no groups' protocol, no idempotence, no TLS, and it
-// repeats no request that failed: the client franz does all that. Topics exist before Run.
+// Not its job: being a Kafka client. It has no groups' protocol, no idempotence, no re-authentication,
+// and it repeats no request that failed: the client franz does all that. Topics exist before Run.
 //
 // In: a checked workload.Workload. Out: a result.Run.
 //
@@ -41,6 +41,6 @@
 //	L3  What failed is counted as an error, by its code, and never as done; nothing is repeated.
 //	L4  A topic that is gone, or ten seconds in which every request fails, end the run early; what
 //	    was measured until then is kept and the result says why.
-//	L5  No allocation per request once the load runs (but for compression as it leaves).
+//	L5  No allocation per request once the load runs (but for compression as it leaves, and TLS).
 //	L6  A reader of a load that writes ends when it has read all that was acknowledged.
 package raw

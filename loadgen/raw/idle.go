@@ -16,10 +16,11 @@ import (
 // itself (ApiVersions), and is then silent, or slow: it sends the same request again and again,
 // and reads the answers, a few bytes a second.
 type idler struct {
+	socket
 	t       *thread
 	who     int32
 	number  int
-	fd      int
+	addr    string
 	slow    bool
 	state   uint8
 	at      int   // bytes of the request that have left
@@ -83,7 +84,7 @@ func (i *idler) open(now int64) int64 {
 		i.lose(now, "connection refused", err)
 		return never
 	}
-	i.fd, i.state, i.begun = fd, connecting, now
+	i.fd, i.addr, i.state, i.begun = fd, addr, connecting, now
 	return never
 }
 
@@ -106,8 +107,11 @@ func (i *idler) ready(now int64, events uint32) {
 		return
 	}
 	if i.state == connecting {
-		if err := connected(i.fd); err != nil {
+		usable, err := i.establish(i.t, i.who, i.addr)
+		if err != nil {
 			i.lose(now, "connection refused", err)
+		}
+		if !usable {
 			return
 		}
 		if err := i.t.interest(i.fd, i.who, unix.EPOLLIN); err != nil {
@@ -136,7 +140,7 @@ func (i *idler) ready(now int64, events uint32) {
 // send sends the next bytes of the request; false: the connection is lost.
 func (i *idler) send(now int64, most int) bool {
 	request := i.t.run.hello
-	n, err := unix.Write(i.fd, request[i.at:min(len(request), i.at+most)])
+	n, err := i.writeSome(request[i.at:min(len(request), i.at+most)])
 	switch {
 	case errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EINTR):
 		return true
@@ -151,7 +155,7 @@ func (i *idler) send(now int64, most int) bool {
 // read takes what has come, at most so many bytes.
 func (i *idler) read(now int64, most int) {
 	b := i.t.scratch[:most]
-	n, err := unix.Read(i.fd, b)
+	n, err := i.readSome(b)
 	switch {
 	case errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EINTR):
 		return
@@ -221,13 +225,6 @@ func (i *idler) crawl(now int64) int64 {
 func (i *idler) reroute(int64)   {}
 func (i *idler) over(int64) bool { return true }
 
-func (i *idler) close() {
-	if i.fd >= 0 {
-		_ = unix.Close(i.fd)
-		i.fd = -1
-	}
-}
-
 // addIdlers spreads the silent and slow connections over the threads. They are opened one after
 // the other, from the begin of the load on.
 func (r *run) addIdlers() error {
@@ -242,7 +239,7 @@ func (r *run) addIdlers() error {
 	// Slow ones lie evenly between silent ones.
 	for k := range n {
 		t := r.threads[k%len(r.threads)]
-		i := &idler{t: t, number: k, fd: -1, slow: (k+1)*r.w.Slow/n > k*r.w.Slow/n}
+		i := &idler{t: t, number: k, socket: noSocket, slow: (k+1)*r.w.Slow/n > k*r.w.Slow/n}
 		i.who = t.join(i)
 	}
 	return nil

@@ -400,7 +400,7 @@ func (c *consumer) route(now int64) {
 			}
 		}
 		if p.reader == nil {
-			p.reader = c.newReader(b, -1)
+			p.reader = c.newReader(b, noSocket)
 		}
 		if p.reader.addr != b.addr {
 			p.reader.move(now, b.addr)
@@ -415,10 +415,10 @@ func (c *consumer) route(now int64) {
 	}
 }
 
-// newReader makes one for a broker. Without a socket (−1) it connects by itself.
-func (c *consumer) newReader(b broker, fd int) *reader {
+// newReader makes one for a broker. With noSocket it connects by itself.
+func (c *consumer) newReader(b broker, s socket) *reader {
 	r := &reader{c: c, broker: b.id, request: newFetch(c.t.run.w)}
-	r.wired = wire(c.t, r, c.t.join(r), b.addr, fd, receiveRoom(c.t.run.w.FetchBytes))
+	r.wired = wire(c.t, r, c.t.join(r), b.addr, s, receiveRoom(c.t.run.w.FetchBytes))
 	c.readers = append(c.readers, r)
 	return r
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/internal/profile"
 	"millrace/loadgen/cluster"
 	"millrace/loadgen/ledger"
 	"millrace/loadgen/measure"
@@ -24,6 +25,7 @@ type run struct {
 	w       *workload.Workload
 	m       *measure.Measurement
 	admin   *kgo.Client // for questions beside the load
+	profile *profile.Profile
 	places  *workload.Places
 	codec   batch.Codec
 	id      uint32 // in the stamps
@@ -104,7 +106,11 @@ func newRun(w *workload.Workload) (*run, error) {
 	if w.Mode == workload.Verify {
 		r.patience = verifyPatience
 	}
-	var err error // soon tired: it is asked again, and others than the one that died may know
+	var err error
+	if r.profile, err = w.Connection.Open(); err != nil {
+		return nil, err
+	}
+	// Soon tired: it is asked again, and others than the one that died may know
 	r.admin, err = cluster.NewClient(w, kgo.RequestRetries(5),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }))
 	return r, err
@@ -126,7 +132,7 @@ func (r *run) prepare(ctx context.Context, observers []result.Observer) error {
 	if err := r.positions(ctx); err != nil {
 		return err
 	}
-	cost, err := result.NewCostSource(w.BrokerPid, w.Admin)
+	cost, err := cluster.CostSource(w)
 	if err != nil {
 		return err
 	}
@@ -214,11 +220,11 @@ func (r *run) addLanes() error {
 		if w.OpenLoop() {
 			l.schedule = w.NewSchedule(i, r.lanes, l.perSecond(share.weight))
 		}
-		fd, err := dial(share.broker.addr)
+		s, err := r.dial(share.broker.addr)
 		if err != nil {
 			return err
 		}
-		l.wired = wire(t, l, t.join(l), share.broker.addr, fd, 8<<10)
+		l.wired = wire(t, l, t.join(l), share.broker.addr, s, 8<<10)
 	}
 	return nil
 }
@@ -351,11 +357,11 @@ func (r *run) addConsumer(t *thread, g *group, i, n int) error {
 			}
 		}
 		if p.reader == nil {
-			fd, err := dial(b.addr)
+			s, err := r.dial(b.addr)
 			if err != nil {
 				return err
 			}
-			p.reader = c.newReader(b, fd)
+			p.reader = c.newReader(b, s)
 		}
 		p.reader.parts = append(p.reader.parts, p)
 	}

@@ -38,14 +38,14 @@ const (
 	lastBackoff  = time.Second
 )
 
-// wire makes a wired of a connection that stands. Without a socket (−1) it connects by itself, at once.
-func wire(t *thread, h handler, who int32, addr string, fd, receive int) *wired {
-	w := &wired{t: t, h: h, who: who, addr: addr, conn: newConn(fd, receive), again: never,
+// wire makes a wired of a connection that stands. With noSocket it connects by itself, at once.
+func wire(t *thread, h handler, who int32, addr string, s socket, receive int) *wired {
+	w := &wired{t: t, h: h, who: who, addr: addr, conn: newConn(s, receive), again: never,
 		backoff: firstBackoff}
-	if fd < 0 {
+	if s.fd < 0 {
 		w.again = 0
 		t.timers.set(who, 0)
-	} else if err := t.watch(fd, who, unix.EPOLLIN); err != nil {
+	} else if err := t.watch(s.fd, who, unix.EPOLLIN); err != nil {
 		t.fail(err)
 	}
 	return w
@@ -196,12 +196,16 @@ func (w *wired) refused(now int64, err error) {
 }
 
 func (w *wired) established(now int64, events uint32) {
-	if err := connected(w.conn.fd); err != nil || events&(unix.EPOLLHUP|unix.EPOLLERR) != 0 {
-		if err == nil {
-			err = unix.ECONNREFUSED
-		}
+	usable, err := w.conn.establish(w.t, w.who, w.addr)
+	if usable && events&(unix.EPOLLHUP|unix.EPOLLERR) != 0 {
+		err = unix.ECONNREFUSED
+	}
+	if err != nil {
 		w.refused(now, err)
 		w.t.timers.set(w.who, w.again)
+		return
+	}
+	if !usable {
 		return
 	}
 	w.connecting, w.again, w.backoff = false, never, firstBackoff

@@ -36,6 +36,8 @@ func (u Usage) Since(from Usage) *Cost {
 
 // CostSource reads what a broker has used: its process on this machine, or what it tells of itself.
 type CostSource struct {
+	Client *http.Client // asks the admin address
+
 	pid   int
 	start uint64 // of the process, as the kernel counts: a pid may be used again
 	url   string
@@ -50,7 +52,7 @@ func NewCostSource(pid int, admin string) (*CostSource, error) {
 	if pid == 0 && admin == "" {
 		return nil, nil
 	}
-	s := &CostSource{pid: pid}
+	s := &CostSource{Client: http.DefaultClient, pid: pid}
 	if pid != 0 {
 		stat, err := processStat(pid)
 		if err != nil {
@@ -202,7 +204,7 @@ func (s *CostSource) scrape(ctx context.Context) (Usage, error) {
 	for _, x := range exported {
 		names = append(names, x.metric)
 	}
-	told, err := Scrape(ctx, s.url, names...)
+	told, err := s.Scrape(ctx, names...)
 	if err != nil {
 		return Usage{}, err
 	}
@@ -224,15 +226,16 @@ func (s *CostSource) scrape(ctx context.Context) (Usage, error) {
 // maxScrape is the most that is read of an answer.
 const maxScrape = 64 << 20
 
-// Scrape reads these metrics of a page in Prometheus' text format, each summed over its labels.
-func Scrape(ctx context.Context, url string, names ...string) (map[string]float64, error) {
+// Scrape reads these metrics of the admin address, each summed over its labels.
+func (s *CostSource) Scrape(ctx context.Context, names ...string) (map[string]float64, error) {
+	url := s.url
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, fmt.Errorf("result: admin address: %w", err)
 	}
-	answer, err := http.DefaultClient.Do(req)
+	answer, err := s.Client.Do(req)
 	if err != nil {
 		return nil, fmt.Errorf("result: admin address: %w", err)
 	}

@@ -171,7 +171,9 @@ func secret(name string) bool {
 func Redact(argv []string) []string {
 	out := slices.Clone(argv)
 	for i, word := range out {
-		if !strings.HasPrefix(word, "-") || !secret(word) {
+		// Any property may hold one; those that do not are among the options.
+		property := strings.HasPrefix(word, "-X") || strings.HasPrefix(word, "--property")
+		if !property && (!strings.HasPrefix(word, "-") || !secret(word)) {
 			continue
 		}
 		if name, _, found := strings.Cut(word, "="); found {

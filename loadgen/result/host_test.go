@@ -158,7 +158,7 @@ func TestCostByAdminAddress(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if told, err := Scrape(t.Context(), s.url, "other"); err != nil || told["other"] != 3 {
+	if told, err := s.Scrape(t.Context(), "other"); err != nil || told["other"] != 3 {
 		t.Errorf("summed over labels: %v %v", told, err)
 	}
 	from, err := s.Read(context.Background())

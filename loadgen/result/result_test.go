@@ -164,6 +164,10 @@ func TestSecretsStayOut(t *testing.T) {
 	if got != "loadgen produce --sasl-password … --sasl-user joe --token=… --rate 5" {
 		t.Fatal(got)
 	}
+	if got := Redact([]string{"-X", "sasl.jaas.config=hush", "-Xssl.key.pem=hush", "--property=a=hush", "--property",
+		"b=hush"}); strings.Contains(strings.Join(got, " "), "hush") {
+		t.Error(got)
+	}
 	o := RedactOptions(map[string]any{"sasl-password": "hush", "rate": 5.0, "other-secret": ""})
 	if o["sasl-password"] != hidden || o["rate"] != 5.0 || o["other-secret"] != "" {
 		t.Fatal(o)

@@ -93,7 +93,7 @@ func (s *CostSource) ReadWork(ctx context.Context, u *Usage) error {
 	for _, list := range metrics {
 		names = append(names, list...)
 	}
-	told, err := Scrape(ctx, s.url, names...)
+	told, err := s.Scrape(ctx, names...)
 	if err != nil {
 		return err
 	}

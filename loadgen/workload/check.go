@@ -8,6 +8,7 @@ import (
 	"os"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -90,7 +91,7 @@ func (c *checker) target() {
 		}
 	}
 	if w.Admin != "" {
-		if problem := address(w.Admin); problem != "" {
+		if problem := address(strings.TrimPrefix(w.Admin, "https://")); problem != "" {
 			c.find("admin", "%q: %s", w.Admin, problem)
 		}
 	}
@@ -248,32 +249,6 @@ func (w *Workload) writes() int64 {
 	return int64(w.Rate.PerSecond * each * (w.Warmup + w.Duration).Seconds())
 }
 
-func (c *checker) security() {
-	t, s := c.w.TLS, c.w.SASL
-	if !t.On && (t.CA != "" || t.Cert != "" || t.Key != "" || t.ServerName != "" || t.Insecure) {
-		c.find("tls", "the other options of TLS mean nothing without it")
-	}
-	if (t.Cert == "") != (t.Key == "") {
-		c.find("tls-cert", "a certificate needs its key, and a key its certificate")
-	}
-	for option, file := range map[string]string{"tls-ca": t.CA, "tls-cert": t.Cert, "tls-key": t.Key} {
-		if file == "" {
-			continue
-		}
-		if _, err := os.Stat(file); err != nil {
-			c.find(option, "%v", err)
-		}
-	}
-	switch {
-	case s.Mechanism == "" && (s.User != "" || s.Password != ""):
-		c.find("sasl", "a user or password needs a mechanism: plain, scram-sha-256 or scram-sha-512")
-	case s.Mechanism != "" && s.User == "":
-		c.find("user", "SASL needs one")
-	case s.Mechanism != "" && s.Password == "":
-		c.find("password", "SASL needs one: set LOADGEN_PASSWORD")
-	}
-}
-
 // client finds what the raw client does not do: it is a generator of load, not a Kafka client.
 func (c *checker) client() {
 	w := c.w
@@ -293,15 +268,8 @@ func (c *checker) client() {
 		c.find("client", "transactions are made by --client franz only")
 		return
 	}
-	const use = "the raw client does not do it; use --client franz"
-	if w.TLS.On {
-		c.find("tls", use)
-	}
-	if w.SASL.Mechanism != "" {
-		c.find("sasl", use)
-	}
 	if w.Produces() && w.Idempotence {
-		c.find("idempotence", use)
+		c.find("idempotence", "the raw client does not do it; use --client franz")
 	}
 	if w.Consumes() && w.Assign == AssignGroup {
 		c.find("assign", "the raw client has no group protocol; use --client franz")

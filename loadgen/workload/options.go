@@ -72,7 +72,7 @@ func (w *Workload) Set(name, text string) error {
 }
 
 // Map is every option that has a meaning in the mode, with its value as text, number or truth;
-// passwords are dots.
+// secrets are hidden.
 func (w *Workload) Map() map[string]any {
 	out := map[string]any{"mode": string(w.Mode)}
 	for _, o := range w.options() {
@@ -94,6 +94,7 @@ func (w *Workload) Map() map[string]any {
 			out[o.Name] = textOf(v)
 		}
 	}
+	w.mapConnection(out)
 	if len(w.Notes) > 0 {
 		out["notes"] = slices.Clone(w.Notes)
 	}

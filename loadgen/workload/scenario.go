@@ -166,9 +166,9 @@ func (p *parser) options(w *Workload, n *yaml.Node, own bool) error {
 			}
 			return at(k, &Problem{Option: k.Value, Why: fmt.Sprintf("has no meaning in mode %s", w.Mode)})
 		}
-		text, err := nodeText(v)
+		text, err := nodeText(v, o.Separator())
 		if err == nil {
-			err = o.Set(w, p.resolve(k.Value, text))
+			err = o.Set(w, p.resolve(&o, text))
 		}
 		if err != nil {
 			return at(v, err)
@@ -178,12 +178,9 @@ func (p *parser) options(w *Workload, n *yaml.Node, own bool) error {
 }
 
 // resolve makes a file's path one from here.
-func (p *parser) resolve(option, text string) string {
-	switch option {
-	case "payload-file", "tls-ca", "tls-cert", "tls-key":
-		if text != "" && !filepath.IsAbs(text) {
-			return filepath.Join(p.dir, text)
-		}
+func (p *parser) resolve(o *Option, text string) string {
+	if o.Kind == "file" && text != "" && !filepath.IsAbs(text) {
+		return filepath.Join(p.dir, text)
 	}
 	return text
 }
@@ -224,6 +221,11 @@ func (s *Scenario) check(overrides map[string]string) error {
 
 // override gives options new values in every load in whose mode they have a meaning.
 func (s *Scenario) override(texts map[string]string) error {
+	if texts["profile"] != "" || texts["command-config"] != "" {
+		for i := range s.Loads {
+			s.Loads[i].brokersGiven = false // theirs win over those of the file
+		}
+	}
 	for name, text := range texts {
 		o, ok := Find(name)
 		if !ok {
@@ -277,8 +279,8 @@ func target(n *yaml.Node) *yaml.Node {
 	return n
 }
 
-// nodeText is a value as on the command line: a list with commas, names as name=value.
-func nodeText(n *yaml.Node) (string, error) {
+// nodeText is a value as on the command line: a list with separators, names as name=value.
+func nodeText(n *yaml.Node, separator string) (string, error) {
 	switch n.Kind {
 	case yaml.ScalarNode:
 		if n.Tag == "!!null" {
@@ -293,7 +295,7 @@ func nodeText(n *yaml.Node) (string, error) {
 			}
 			parts = append(parts, target(c).Value)
 		}
-		return strings.Join(parts, ","), nil
+		return strings.Join(parts, separator), nil
 	case yaml.MappingNode:
 		var parts []string
 		for k, v := range pairs(n) {
@@ -302,7 +304,7 @@ func nodeText(n *yaml.Node) (string, error) {
 			}
 			parts = append(parts, k.Value+"="+v.Value)
 		}
-		return strings.Join(parts, ","), nil
+		return strings.Join(parts, separator), nil
 	}
 	return "", errors.New("want a value")
 }

@@ -14,7 +14,7 @@ var (
 
 // options are W1: one row for each, with its field.
 func (w *Workload) options() []Option {
-	return slices.Concat(w.loadOptions(), w.clientOptions(), w.wayOptions())
+	return slices.Concat(w.loadOptions(), w.clientOptions(), w.connectionOptions(), w.costOptions())
 }
 
 // loadOptions say where a load goes, when, and what of.
@@ -22,7 +22,7 @@ func (w *Workload) loadOptions() []Option {
 	return []Option{
 		{"client", "raw|franz", all, "raw: encoded before, nearly free; franz: the library franz-go",
 			oneOf{&w.Client, []string{Raw, Franz}}},
-		{"brokers", "host:port,…", all, "brokers to ask first", &w.Brokers},
+		{"brokers", "host:port,…", all, "brokers to ask first", brokersValue{w}},
 		{"topic", "name", all, "topic; with several topics what their names begin with", &w.Topic},
 		{"topics", "int", all, "how many topics", &w.Topics},
 		{"partitions", "int", all, "partitions of each topic, with create; one that is there has its own",
@@ -96,20 +96,9 @@ func (w *Workload) clientOptions() []Option {
 	}
 }
 
-// wayOptions are of the way to the broker, and of what it costs there.
-func (w *Workload) wayOptions() []Option {
+// costOptions say how to learn what it costs the broker.
+func (w *Workload) costOptions() []Option {
 	return []Option{
-		{"tls", "bool", all, "speak TLS (franz)", &w.TLS.On},
-		{"tls-ca", "file", all, "certificates to trust instead of the system's", &w.TLS.CA},
-		{"tls-cert", "file", all, "certificate of the client", &w.TLS.Cert},
-		{"tls-key", "file", all, "key of that certificate", &w.TLS.Key},
-		{"tls-server-name", "name", all, "name in the broker's certificate, where it is not its address",
-			&w.TLS.ServerName},
-		{"tls-insecure", "bool", all, "do not check the broker's certificate", &w.TLS.Insecure},
-		{"sasl", "mechanism", all, "plain, scram-sha-256 or scram-sha-512 (franz); none",
-			mechanism{&w.SASL.Mechanism}},
-		{"user", "name", all, "of SASL", &w.SASL.User},
-		{"password", "text", all, "of SASL; better in the environment as LOADGEN_PASSWORD", &w.SASL.Password},
 		{"broker-pid", "pid", all, "the broker's process, to measure what it uses", &w.BrokerPid},
 		{"admin", "host:port", all, "the broker's admin address, to measure what it uses, also from afar, and its work",
 			&w.Admin},

@@ -339,32 +339,3 @@ func parseFrom(text string) (from, error) {
 	}
 	return "", errors.New("want start, end or an offset")
 }
-
-// mechanism of SASL; none is "".
-type mechanism struct{ to *string }
-
-// Mechanisms of SASL.
-const (
-	Plain       = "plain"
-	ScramSHA256 = "scram-sha-256"
-	ScramSHA512 = "scram-sha-512"
-)
-
-func (m mechanism) String() string {
-	if *m.to == "" {
-		return "none"
-	}
-	return *m.to
-}
-
-func (m mechanism) Set(text string) error {
-	switch text = strings.ToLower(text); text {
-	case "none", "":
-		*m.to = ""
-	case Plain, ScramSHA256, ScramSHA512:
-		*m.to = text
-	default:
-		return errors.New("want none, plain, scram-sha-256 or scram-sha-512")
-	}
-	return nil
-}

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"millrace/internal/profile"
 )
 
 // Mode is a kind of load.
@@ -72,10 +74,9 @@ type Workload struct {
 	Create      bool // make the topics before the load
 	Delete      bool // remove them behind it
 	TopicConfig map[string]string
-	TLS         TLS
-	SASL        SASL
-	BrokerPid   int    // whose cost is measured; 0: nobody's
-	Admin       string // host:port with /metrics, where the process is not on this machine
+	Connection  profile.Flags // TLS, SASL, the admin token
+	BrokerPid   int           // whose cost is measured; 0: nobody's
+	Admin       string        // host:port with /metrics, where the process is not on this machine
 
 	// the course
 	Rate     Rate
@@ -133,39 +134,8 @@ type Workload struct {
 
 	// Notes are what a reader of the result should know about how the options came to be.
 	Notes []string
-}
 
-// TLS of the connections to the broker.
-type TLS struct {
-	On         bool
-	CA         string // file with certificates to trust; "": the system's
-	Cert, Key  string // files, for a broker that asks for a certificate
-	ServerName string
-	Insecure   bool // the broker's certificate is not checked
-}
-
-// SASL says who the client is.
-type SASL struct {
-	Mechanism string // "" is none
-	User      string
-	Password  Secret
-}
-
-// Secret is a text that prints as dots.
-type Secret string
-
-// Set replaces the secret.
-func (s *Secret) Set(text string) error {
-	*s = Secret(text)
-	return nil
-}
-
-// String hides it.
-func (s Secret) String() string {
-	if s == "" {
-		return ""
-	}
-	return "…"
+	brokersGiven bool // and not to be taken from a profile
 }
 
 // New is the load of a mode with its defaults.
