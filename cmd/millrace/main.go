@@ -6,8 +6,10 @@ import (
 	"os"
 
 	"millrace/internal/cli"
+	"millrace/internal/cli/access"
 	"millrace/internal/cli/doctor"
 	"millrace/internal/cli/dump"
+	"millrace/internal/cli/profiles"
 
 	"github.com/spf13/cobra"
 )
@@ -19,6 +21,7 @@ func main() {
 func root() *cobra.Command {
 	cmd := cli.Noun("millrace", "A log engine that speaks Kafka's protocol", cli.Commands()...)
 	cmd.AddCommand(serveCommand(), dump.Command(), importCommand(), recoverCommand(), doctor.Command())
+	cmd.AddCommand(append(access.Commands(), profiles.Command())...)
 	cli.AddVersion(cmd)
 	return cmd
 }

@@ -92,6 +92,7 @@ func TestNoBroker(t *testing.T) {
 	if code != ExitUnreachable || out != "" || !strings.Contains(errs, want) {
 		t.Errorf("code %d, stdout %q, stderr %q", code, out, errs)
 	}
+	const brokersEnv = "MILLRACE_BROKERS"
 	t.Setenv(brokersEnv, addr)
 	if code, _, errs = run("cluster", "info"); code != ExitUnreachable || !strings.Contains(errs, addr) {
 		t.Errorf("%s is not used: code %d, %q", brokersEnv, code, errs)
@@ -116,9 +117,9 @@ func TestSilentBroker(t *testing.T) {
 }
 
 func TestTable(t *testing.T) {
-	tb := newTable("TITLE", "NAME", "N")
-	tb.row("a", 1)
-	tb.row("long\x1b[31m", -20)
+	tb := NewTable("TITLE", "NAME", "N")
+	tb.Row("a", 1)
+	tb.Row("long\x1b[31m", -20)
 	var b bytes.Buffer
 	tb.write(&b)
 	want := "TITLE\n=====\nNAME        N\na           1\nlong?[31m  -20\n"
@@ -131,17 +132,17 @@ func TestTable(t *testing.T) {
 
 func TestStatusesFailTogether(t *testing.T) {
 	var b bytes.Buffer
-	a := &app{out: &b, json: true}
-	err := a.statuses("TOPIC", []status{{Name: "a", Status: ok}, coded("b", 3, nil), coded("c", 9999, nil)})
+	a := &App{out: &b, json: true}
+	err := a.Statuses("TOPIC", []Status{{Name: "a", Status: ok}, Coded("b", 3, nil), Coded("c", 9999, nil)})
 	if exitCode(err) != ExitFailed || !strings.HasPrefix(err.Error(), "2 of 3 failed\ntopic b: there is no such topic") {
 		t.Errorf("%v", err)
 	}
-	var rows []status
+	var rows []Status
 	if json.Unmarshal(b.Bytes(), &rows) != nil || len(rows) != 3 || rows[1].Status != "UNKNOWN_TOPIC_OR_PARTITION" {
 		t.Errorf("%s", b.String())
 	}
 	text := "because"
-	if s := coded("x", 40, &text); s.Message != text {
+	if s := Coded("x", 40, &text); s.Message != text {
 		t.Errorf("%+v", s)
 	}
 }

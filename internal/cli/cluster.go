@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func clusterCommand(a *app) *cobra.Command {
+func clusterCommand(a *App) *cobra.Command {
 	return Noun("cluster", "Show brokers, health and disk use; move replicas and votes",
 		clusterInfo(a), clusterHealth(a), clusterLogDirs(a), clusterVersions(a), clusterCores(a), clusterMove(a),
 		clusterStatus(a), clusterBalance(a), clusterDrain(a), clusterVoters(a), clusterUnregister(a))
@@ -25,9 +25,9 @@ type brokerRow struct {
 	Controller bool   `json:"controller"`
 }
 
-func clusterInfo(a *app) *cobra.Command {
+func clusterInfo(a *App) *cobra.Command {
 	cmd := &cobra.Command{Use: "info", Short: "Show the cluster's id and brokers"}
-	return a.verb(cmd, func(ctx context.Context, _ []string) error {
+	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
 		m, err := a.metadata(ctx, nil, false)
 		if err != nil {
 			return err
@@ -37,15 +37,15 @@ func clusterInfo(a *app) *cobra.Command {
 			Brokers   []brokerRow `json:"brokers"`
 		}
 		v := answer{ClusterID: deref(m.ClusterID), Brokers: []brokerRow{}}
-		id := newTable("CLUSTER", "ID")
-		id.row(v.ClusterID)
-		t := newTable("BROKERS", "ID", "HOST", "PORT", "RACK", "CONTROLLER")
+		id := NewTable("CLUSTER", "ID")
+		id.Row(v.ClusterID)
+		t := NewTable("BROKERS", "ID", "HOST", "PORT", "RACK", "CONTROLLER")
 		for _, b := range m.Brokers {
 			r := brokerRow{b.NodeID, b.Host, b.Port, deref(b.Rack), b.NodeID == m.ControllerID}
 			v.Brokers = append(v.Brokers, r)
-			t.row(r.ID, r.Host, r.Port, orDash(r.Rack), r.Controller)
+			t.Row(r.ID, r.Host, r.Port, orDash(r.Rack), r.Controller)
 		}
-		return a.show(v, id, t)
+		return a.Show(v, id, t)
 	})
 }
 
@@ -56,14 +56,14 @@ func orDash(s string) string {
 	return s
 }
 
-func clusterHealth(a *app) *cobra.Command {
+func clusterHealth(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "Say whether every partition has a leader and all its replicas",
 		Long: "Say whether the cluster has a controller and every partition a leader and all its replicas.\n" +
 			"Exit code 1 when not.",
 	}
-	return a.verb(cmd, func(ctx context.Context, _ []string) error {
+	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
 		m, err := a.metadata(ctx, nil, true)
 		if err != nil {
 			return err
@@ -95,9 +95,9 @@ func clusterHealth(a *app) *cobra.Command {
 			}
 		}
 		v.Healthy = v.Controller >= 0 && len(v.Leaderless) == 0 && len(v.UnderReplicated) == 0
-		t := newTable("", "HEALTHY", "CONTROLLER", "BROKERS", "TOPICS", "PARTITIONS", "LEADERLESS", "UNDER-REPLICATED")
-		t.row(v.Healthy, v.Controller, v.Brokers, v.Topics, v.Partitions, len(v.Leaderless), len(v.UnderReplicated))
-		if err := a.show(v, t); err != nil {
+		t := NewTable("", "HEALTHY", "CONTROLLER", "BROKERS", "TOPICS", "PARTITIONS", "LEADERLESS", "UNDER-REPLICATED")
+		t.Row(v.Healthy, v.Controller, v.Brokers, v.Topics, v.Partitions, len(v.Leaderless), len(v.UnderReplicated))
+		if err := a.Show(v, t); err != nil {
 			return err
 		}
 		if !v.Healthy {
@@ -115,11 +115,11 @@ type logDirRow struct {
 	Size      int64  `json:"size"`
 }
 
-func clusterLogDirs(a *app) *cobra.Command {
+func clusterLogDirs(a *App) *cobra.Command {
 	var topics []string
 	cmd := &cobra.Command{Use: "logdirs", Short: "Show how much disk each partition uses"}
 	cmd.Flags().StringSliceVar(&topics, "topics", nil, "only these topics")
-	return a.verb(cmd, func(ctx context.Context, _ []string) error {
+	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
 		req := kmsg.NewPtrDescribeLogDirsRequest()
 		var failed []error
 		if len(topics) > 0 {
@@ -162,11 +162,11 @@ func clusterLogDirs(a *app) *cobra.Command {
 			}
 			return x.Partition < y.Partition || x.Partition == y.Partition && x.Broker < y.Broker
 		})
-		t := newTable("", "BROKER", "DIR", "TOPIC", "PARTITION", "SIZE")
+		t := NewTable("", "BROKER", "DIR", "TOPIC", "PARTITION", "SIZE")
 		for _, r := range rows {
-			t.row(r.Broker, r.Dir, r.Topic, r.Partition, r.Size)
+			t.Row(r.Broker, r.Dir, r.Topic, r.Partition, r.Size)
 		}
-		if err := a.show(rows, t); err != nil {
+		if err := a.Show(rows, t); err != nil {
 			return err
 		}
 		if len(failed) > 0 {
@@ -177,11 +177,11 @@ func clusterLogDirs(a *app) *cobra.Command {
 }
 
 func logDirRows(broker int32, resp *kmsg.DescribeLogDirsResponse) (rows []logDirRow, failed []error) {
-	if err := refused(fmt.Sprintf("broker %d", broker), resp.ErrorCode, nil); err != nil {
+	if err := Refused(fmt.Sprintf("broker %d", broker), resp.ErrorCode, nil); err != nil {
 		failed = append(failed, err)
 	}
 	for _, d := range resp.Dirs {
-		if err := refused(d.Dir, d.ErrorCode, nil); err != nil {
+		if err := Refused(d.Dir, d.ErrorCode, nil); err != nil {
 			failed = append(failed, err)
 		}
 		for _, t := range d.Topics {
@@ -200,13 +200,13 @@ type versionRow struct {
 	Max  int16  `json:"max"`
 }
 
-func clusterVersions(a *app) *cobra.Command {
+func clusterVersions(a *App) *cobra.Command {
 	var id int32
 	cmd := &cobra.Command{
 		Use: "api-versions", Short: "Show which APIs and versions a broker serves",
 	}
 	cmd.Flags().Int32Var(&id, "broker", -1, "node id (-1: any)")
-	return a.verb(cmd, func(ctx context.Context, _ []string) error {
+	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
 		broker, err := a.broker(ctx, id)
 		if err != nil {
 			return err
@@ -218,22 +218,22 @@ func clusterVersions(a *app) *cobra.Command {
 			return Failed("the broker does not answer ApiVersions: %s", why(err))
 		}
 		resp := got.(*kmsg.ApiVersionsResponse)
-		if err := refused("ApiVersions", resp.ErrorCode, nil); err != nil {
+		if err := Refused("ApiVersions", resp.ErrorCode, nil); err != nil {
 			return err
 		}
 		rows := []versionRow{}
-		t := newTable("", "KEY", "API", "MIN", "MAX")
+		t := NewTable("", "KEY", "API", "MIN", "MAX")
 		for _, k := range resp.ApiKeys {
 			r := versionRow{k.ApiKey, kmsg.NameForKey(k.ApiKey), k.MinVersion, k.MaxVersion}
 			rows = append(rows, r)
-			t.row(r.Key, r.Name, r.Min, r.Max)
+			t.Row(r.Key, r.Name, r.Min, r.Max)
 		}
-		return a.show(rows, t)
+		return a.Show(rows, t)
 	})
 }
 
 // broker is the one with this id, the first of --brokers when id is -1.
-func (a *app) broker(ctx context.Context, id int32) (*kgo.Broker, error) {
+func (a *App) broker(ctx context.Context, id int32) (*kgo.Broker, error) {
 	cl, err := a.client(ctx)
 	if err != nil {
 		return nil, err

@@ -16,7 +16,7 @@ import (
 
 // mover plans reassignments, and carries them out.
 type mover struct {
-	*app
+	*App
 	execute  bool
 	throttle int64
 	least    int
@@ -28,22 +28,22 @@ func (m *mover) command(cmd *cobra.Command, run func(ctx context.Context, args [
 		"Ctrl-C ends the wait, not the moves."
 	cmd.Flags().BoolVar(&m.execute, "execute", false, "carry the plan out")
 	cmd.Flags().Int64Var(&m.throttle, "throttle", 0, "bytes a second that each broker copies meanwhile (0: no limit)")
-	return m.open(cmd, func(ctx context.Context, args []string) error {
+	return m.Open(cmd, func(ctx context.Context, args []string) error {
 		defer m.close()
 		m.progress = cmd.ErrOrStderr()
 		return run(ctx, args)
 	})
 }
 
-func clusterBalance(a *app) *cobra.Command {
-	m := &mover{app: a}
+func clusterBalance(a *App) *cobra.Command {
+	m := &mover{App: a}
 	cmd := &cobra.Command{Use: "balance", Short: "Even out replicas, bytes and leaders over the brokers"}
 	cmd.Flags().IntVar(&m.least, "replicas", 0, "add replicas to partitions that have fewer")
 	return m.command(cmd, func(ctx context.Context, _ []string) error { return m.run(ctx, -1) })
 }
 
-func clusterDrain(a *app) *cobra.Command {
-	m := &mover{app: a}
+func clusterDrain(a *App) *cobra.Command {
+	m := &mover{App: a}
 	cmd := &cobra.Command{Use: "drain NODE", Short: "Move all replicas away from a broker"}
 	return m.command(cmd, func(ctx context.Context, args []string) error {
 		id, err := nodeID(args[0])
@@ -69,13 +69,13 @@ func (m *mover) run(ctx context.Context, drained int32) error {
 	if err != nil {
 		return err
 	}
-	t, bytes := newTable("", "TOPIC", "PARTITION", "FROM", "TO", "BYTES-TO-COPY"), int64(0)
+	t, bytes := NewTable("", "TOPIC", "PARTITION", "FROM", "TO", "BYTES-TO-COPY"), int64(0)
 	for _, p := range moves {
-		t.row(p.Topic, p.Index, p.From, p.To, p.Moved())
+		t.Row(p.Topic, p.Index, p.From, p.To, p.Moved())
 		bytes += p.Moved()
 	}
 	fmt.Fprintf(m.progress, "%d partitions change, %d bytes are to be copied\n", len(moves), bytes)
-	if err := m.show(moves, t); err != nil || !m.execute {
+	if err := m.Show(moves, t); err != nil || !m.execute {
 		fmt.Fprintln(m.progress, "nothing was done: --execute does it")
 		return err
 	}
@@ -90,7 +90,7 @@ func (m *mover) run(ctx context.Context, drained int32) error {
 			return cmp.Or(refusal, err)
 		}
 	}
-	_, err = ask[*kmsg.ElectLeadersResponse](ctx, m.app, &kmsg.ElectLeadersRequest{TimeoutMillis: m.millis()})
+	_, err = Ask[*kmsg.ElectLeadersResponse](ctx, m.App, &kmsg.ElectLeadersRequest{TimeoutMillis: m.millis()})
 	return cmp.Or(refusal, err)
 }
 
@@ -141,10 +141,10 @@ func (m *mover) limit(
 			add(kmsg.ConfigResourceTypeTopic, p.Topic, "replicas", "*")
 		}
 	}
-	resp, err := ask[*kmsg.IncrementalAlterConfigsResponse](ctx, m.app, req)
+	resp, err := Ask[*kmsg.IncrementalAlterConfigsResponse](ctx, m.App, req)
 	for i := 0; err == nil && i < len(resp.Resources); i++ {
 		if r := resp.Resources[i]; r.ErrorCode != 0 {
-			err = refused("the throttle of "+r.ResourceName, r.ErrorCode, r.ErrorMessage)
+			err = Refused("the throttle of "+r.ResourceName, r.ErrorCode, r.ErrorMessage)
 		}
 	}
 	return err
@@ -160,25 +160,25 @@ func (m *mover) reassign(ctx context.Context, moves []*balance.Partition) error 
 		t.Partitions = append(t.Partitions,
 			kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: p.Index, Replicas: p.To})
 	}
-	resp, err := ask[*kmsg.AlterPartitionAssignmentsResponse](ctx, m.app, req)
+	resp, err := Ask[*kmsg.AlterPartitionAssignmentsResponse](ctx, m.App, req)
 	if err != nil {
 		return err
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode != 0 {
-				return refused(fmt.Sprint(t.Topic, "/", p.Partition), p.ErrorCode, p.ErrorMessage)
+				return Refused(fmt.Sprint(t.Topic, "/", p.Partition), p.ErrorCode, p.ErrorMessage)
 			}
 		}
 	}
-	return refused("the reassignment", resp.ErrorCode, resp.ErrorMessage)
+	return Refused("the reassignment", resp.ErrorCode, resp.ErrorMessage)
 }
 
 // moving is how many partitions are being reassigned.
 func (m *mover) moving(ctx context.Context) (n int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
-	resp, err := ask[*kmsg.ListPartitionReassignmentsResponse](ctx, m.app,
+	resp, err := Ask[*kmsg.ListPartitionReassignmentsResponse](ctx, m.App,
 		kmsg.NewPtrListPartitionReassignmentsRequest())
 	if err != nil {
 		return 0, err
@@ -186,7 +186,7 @@ func (m *mover) moving(ctx context.Context) (n int, err error) {
 	for _, t := range resp.Topics {
 		n += len(t.Partitions)
 	}
-	return n, refused("reassignments", resp.ErrorCode, resp.ErrorMessage)
+	return n, Refused("reassignments", resp.ErrorCode, resp.ErrorMessage)
 }
 
 func (m *mover) await(ctx context.Context, all int) error {

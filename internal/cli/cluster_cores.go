@@ -2,23 +2,23 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"syscall"
+
+	"millrace/internal/profile"
 
 	"github.com/spf13/cobra"
 )
 
-// Cores are inside a broker: Kafka's protocol knows nothing of them, the admin server does.
-
-const defaultAdmin = "127.0.0.1:9644"
-
+// placement is inside a broker: Kafka's protocol knows nothing of cores, the admin server does.
 type placement struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -27,36 +27,31 @@ type placement struct {
 	In        uint64 `json:"messages_in"`
 }
 
-func adminFlag(cmd *cobra.Command, admin *string) {
-	cmd.Flags().StringVar(admin, "admin", defaultAdmin, "HOST:PORT of the broker's admin server")
-}
-
-func clusterCores(a *app) *cobra.Command {
-	var admin, topic string
+func clusterCores(a *App) *cobra.Command {
+	var topic string
 	cmd := &cobra.Command{
 		Use: "cores", Short: "Show which core of a broker each partition is on",
 	}
-	adminFlag(cmd, &admin)
+	a.AdminFlags(cmd)
 	cmd.Flags().StringVar(&topic, "topic", "", "only this topic")
-	return a.verb(cmd, func(ctx context.Context, _ []string) error {
+	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
 		path := "/v1/partitions"
 		if topic != "" {
 			path += "?topic=" + url.QueryEscape(topic)
 		}
 		rows := []placement{}
-		if err := adminCall(ctx, http.MethodGet, admin, path, nil, &rows); err != nil {
+		if err := a.AdminCall(ctx, http.MethodGet, path, nil, &rows); err != nil {
 			return err
 		}
-		t := newTable("", "TOPIC", "PARTITION", "CORE", "BYTES", "MESSAGES-IN")
+		t := NewTable("", "TOPIC", "PARTITION", "CORE", "BYTES", "MESSAGES-IN")
 		for _, r := range rows {
-			t.row(r.Topic, r.Partition, r.Core, r.Bytes, r.In)
+			t.Row(r.Topic, r.Partition, r.Core, r.Bytes, r.In)
 		}
-		return a.show(rows, t)
+		return a.Show(rows, t)
 	})
 }
 
-func clusterMove(a *app) *cobra.Command {
-	var admin string
+func clusterMove(a *App) *cobra.Command {
 	var p placement
 	cmd := &cobra.Command{
 		Use:   "move",
@@ -66,30 +61,34 @@ func clusterMove(a *app) *cobra.Command {
 			"__consumer_offsets go the groups that it coordinates.",
 		Example: "  millrace cluster move --topic orders --partition 3 --core 1",
 	}
-	adminFlag(cmd, &admin)
+	a.AdminFlags(cmd)
 	cmd.Flags().StringVar(&p.Topic, "topic", "", "topic")
 	cmd.Flags().Int32Var(&p.Partition, "partition", 0, "partition")
 	cmd.Flags().IntVar(&p.Core, "core", 0, "core that it goes to")
 	for _, name := range []string{"topic", "partition", "core"} {
 		_ = cmd.MarkFlagRequired(name)
 	}
-	return a.verb(cmd, func(ctx context.Context, _ []string) error {
+	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
 		body := map[string]any{"topic": p.Topic, "partition": p.Partition, "core": p.Core}
-		if err := adminCall(ctx, http.MethodPost, admin, "/v1/partitions/move", body, &p); err != nil {
+		if err := a.AdminCall(ctx, http.MethodPost, "/v1/partitions/move", body, &p); err != nil {
 			return err
 		}
-		t := newTable("", "TOPIC", "PARTITION", "CORE")
-		t.row(p.Topic, p.Partition, p.Core)
-		return a.show(map[string]any{"topic": p.Topic, "partition": p.Partition, "core": p.Core}, t)
+		t := NewTable("", "TOPIC", "PARTITION", "CORE")
+		t.Row(p.Topic, p.Partition, p.Core)
+		return a.Show(map[string]any{"topic": p.Topic, "partition": p.Partition, "core": p.Core}, t)
 	})
 }
 
 // answerMax bounds what is read of an answer.
 const answerMax = 64 << 20
 
-// adminCall asks the admin server, and decodes its answer into v.
-func adminCall(ctx context.Context, method, addr, path string, body, v any) error {
-	if _, _, err := net.SplitHostPort(addr); err != nil {
+// AdminCall asks the admin server, and decodes its answer into v.
+func (a *App) AdminCall(ctx context.Context, method, path string, body, v any) error {
+	if err := a.openProfile(); err != nil {
+		return err
+	}
+	addr := a.profile.Admin
+	if !strings.Contains(addr, ":") {
 		return Usage("--admin %q: want HOST:PORT", addr)
 	}
 	var send io.Reader
@@ -100,24 +99,31 @@ func adminCall(ctx context.Context, method, addr, path string, body, v any) erro
 		}
 		send = bytes.NewReader(b)
 	}
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+addr+path, send)
+	req, err := http.NewRequestWithContext(ctx, method, profile.AdminURL(addr)+path, send)
 	if err != nil {
 		return Usage("--admin %q: want HOST:PORT", addr)
 	}
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := a.http.Do(req)
 	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 		return noAdmin(addr, "what listens there does not speak HTTP")
 	}
 	if err != nil {
-		return noAdmin(addr, why(err))
+		return noAdmin(addr, printable(cmp.Or(a.profile.Refusal(err), why(err))))
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, answerMax))
 	if err != nil {
 		return noAdmin(addr, why(err))
+	}
+	if resp.StatusCode == http.StatusUnauthorized {
+		return Failed("the admin server at %s wants a valid token: give --admin-token-file, or set "+
+			"MILLRACE_ADMIN_TOKEN", addr)
+	}
+	if resp.StatusCode == http.StatusBadRequest && bytes.Contains(b, []byte("HTTPS server")) {
+		return noAdmin(addr, "it wants TLS: begin the address with https://")
 	}
 	if resp.StatusCode != http.StatusOK {
 		var refused struct {

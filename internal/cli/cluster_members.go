@@ -38,10 +38,10 @@ type memberRow struct {
 	Bytes    int64  `json:"bytes"`
 }
 
-func (a *app) layout(ctx context.Context) (*layout, error) {
+func (a *App) layout(ctx context.Context) (*layout, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
-	cluster, err := ask[*kmsg.DescribeClusterResponse](ctx, a, req)
+	cluster, err := Ask[*kmsg.DescribeClusterResponse](ctx, a, req)
 	if err != nil {
 		return nil, err
 	}
@@ -96,13 +96,13 @@ type voterRow struct {
 	Lag       int64  `json:"lag"`  // entries; −1: it has not been heard
 }
 
-func (a *app) quorum(ctx context.Context) ([]voterRow, *table, error) {
-	t := newTable("QUORUM", "ID", "DIRECTORY", "ROLE", "LAG")
-	resp, err := ask[*kmsg.DescribeQuorumResponse](ctx, a, &kmsg.DescribeQuorumRequest{
+func (a *App) quorum(ctx context.Context) ([]voterRow, *Table, error) {
+	t := NewTable("QUORUM", "ID", "DIRECTORY", "ROLE", "LAG")
+	resp, err := Ask[*kmsg.DescribeQuorumResponse](ctx, a, &kmsg.DescribeQuorumRequest{
 		Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata",
 			Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}})
 	if err == nil && resp.ErrorCode != 0 {
-		err = refused("the quorum", resp.ErrorCode, resp.ErrorMessage)
+		err = Refused("the quorum", resp.ErrorCode, resp.ErrorMessage)
 	}
 	if err != nil {
 		return nil, t, err
@@ -120,26 +120,26 @@ func (a *app) quorum(ctx context.Context) ([]voterRow, *table, error) {
 			r.Lag = max(p.HighWatermark-s.LogEndOffset, 0)
 		}
 		rows = append(rows, r)
-		t.row(r.ID, r.Directory, r.Role, r.Lag)
+		t.Row(r.ID, r.Directory, r.Role, r.Lag)
 	}
 	return rows, t, nil
 }
 
-func clusterStatus(a *app) *cobra.Command {
+func clusterStatus(a *App) *cobra.Command {
 	cmd := &cobra.Command{Use: "status", Short: "Show each broker's state, leaders, replicas and bytes, and the quorum"}
-	return a.verb(cmd, func(ctx context.Context, _ []string) error {
+	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
 		l, err := a.layout(ctx)
 		if err != nil {
 			return err
 		}
-		sum := newTable("CLUSTER", "ID", "PARTITIONS", "OFFLINE", "UNDER-REPLICATED")
-		sum.row(l.ClusterID, l.Partitions, l.Offline, l.UnderReplicated)
-		t := newTable("BROKERS", "ID", "ADDRESS", "RACK", "FENCED", "LEADERS", "REPLICAS", "IN-SYNC", "BYTES")
+		sum := NewTable("CLUSTER", "ID", "PARTITIONS", "OFFLINE", "UNDER-REPLICATED")
+		sum.Row(l.ClusterID, l.Partitions, l.Offline, l.UnderReplicated)
+		t := NewTable("BROKERS", "ID", "ADDRESS", "RACK", "FENCED", "LEADERS", "REPLICAS", "IN-SYNC", "BYTES")
 		for _, b := range l.Brokers {
-			t.row(b.ID, b.Address, orDash(b.Rack), b.Fenced, b.Leaders, b.Replicas, b.InSync, b.Bytes)
+			t.Row(b.ID, b.Address, orDash(b.Rack), b.Fenced, b.Leaders, b.Replicas, b.InSync, b.Bytes)
 		}
 		voters, quorum, err := a.quorum(ctx) // the rest is worth showing without it
-		return cmp.Or(a.show(struct {
+		return cmp.Or(a.Show(struct {
 			*layout
 			Quorum []voterRow `json:"quorum"`
 		}{l, voters}, sum, t, quorum), err)
@@ -155,23 +155,23 @@ func nodeID(arg string) (int32, error) {
 }
 
 // ofNode is a command that asks for one thing about a node.
-func ofNode[T kmsg.Response](a *app, use, short string, request func(id int32) kmsg.Request,
+func ofNode[T kmsg.Response](a *App, use, short string, request func(id int32) kmsg.Request,
 	outcome func(T) (int16, *string)) *cobra.Command {
-	return a.verb(&cobra.Command{Use: use + " NODE", Short: short}, func(ctx context.Context, args []string) error {
+	return a.Verb(&cobra.Command{Use: use + " NODE", Short: short}, func(ctx context.Context, args []string) error {
 		id, err := nodeID(args[0])
 		if err != nil {
 			return err
 		}
-		resp, err := ask[T](ctx, a, request(id))
+		resp, err := Ask[T](ctx, a, request(id))
 		if err != nil {
 			return err
 		}
 		code, message := outcome(resp)
-		return a.statuses("NODE", []status{coded(args[0], code, message)})
+		return a.Statuses("NODE", []Status{Coded(args[0], code, message)})
 	})
 }
 
-func clusterVoters(a *app) *cobra.Command {
+func clusterVoters(a *App) *cobra.Command {
 	cmd := &cobra.Command{Use: "voters", Short: "Show who has a vote on metadata; give or take one"}
 	cmd.AddCommand(
 		ofNode(a, "add", "Give a broker a vote, or that of the data directory which it has replaced",
@@ -180,7 +180,7 @@ func clusterVoters(a *app) *cobra.Command {
 		ofNode(a, "remove", "Take a broker's vote away",
 			func(id int32) kmsg.Request { return &kmsg.RemoveRaftVoterRequest{VoterID: id} },
 			func(r *kmsg.RemoveRaftVoterResponse) (int16, *string) { return r.ErrorCode, r.ErrorMessage }))
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		if len(args) > 0 {
 			return Usage("%q: want add, remove, or nothing", args[0])
 		}
@@ -188,11 +188,11 @@ func clusterVoters(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.show(rows, t)
+		return a.Show(rows, t)
 	})
 }
 
-func clusterUnregister(a *app) *cobra.Command {
+func clusterUnregister(a *App) *cobra.Command {
 	return ofNode(a, "unregister", "Forget a broker that is drained and stopped",
 		func(id int32) kmsg.Request { return &kmsg.UnregisterBrokerRequest{BrokerID: id} },
 		func(r *kmsg.UnregisterBrokerResponse) (int16, *string) { return r.ErrorCode, r.ErrorMessage })

@@ -15,7 +15,7 @@ import (
 const completionTime = time.Second
 
 // completer finds the names that may stand in some place of a command line.
-type completer func(ctx context.Context, a *app, cmd *cobra.Command, args []string) []string
+type completer func(ctx context.Context, a *App, cmd *cobra.Command, args []string) []string
 
 // byArgument has the completers by the words in Use lines, byFlag those of flags.
 var (
@@ -33,11 +33,11 @@ var (
 )
 
 func words(list ...string) completer {
-	return func(context.Context, *app, *cobra.Command, []string) []string { return list }
+	return func(context.Context, *App, *cobra.Command, []string) []string { return list }
 }
 
 // complete gives the commands of a tree their completions.
-func (a *app) complete(cmd *cobra.Command) {
+func (a *App) complete(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		a.complete(sub)
 	}
@@ -66,7 +66,7 @@ func (a *app) complete(cmd *cobra.Command) {
 }
 
 // names are those that begin as typed.
-func (a *app) names(find completer, cmd *cobra.Command, args []string, typed string, valued bool) (
+func (a *App) names(find completer, cmd *cobra.Command, args []string, typed string, valued bool) (
 	out []string, d cobra.ShellCompDirective) {
 	if find == nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
@@ -91,14 +91,14 @@ func (a *app) names(find completer, cmd *cobra.Command, args []string, typed str
 	return out, d
 }
 
-func completeStates(_ context.Context, _ *app, cmd *cobra.Command, _ []string) []string {
+func completeStates(_ context.Context, _ *App, cmd *cobra.Command, _ []string) []string {
 	if cmd.Parent().Name() == "txn" {
 		return txnStates
 	}
 	return groupStates
 }
 
-func completeTopics(ctx context.Context, a *app, _ *cobra.Command, _ []string) (list []string) {
+func completeTopics(ctx context.Context, a *App, _ *cobra.Command, _ []string) (list []string) {
 	topics, _ := a.topics(ctx, nil)
 	for i := range topics {
 		list = append(list, deref(topics[i].Topic))
@@ -106,7 +106,7 @@ func completeTopics(ctx context.Context, a *app, _ *cobra.Command, _ []string) (
 	return list
 }
 
-func completeGroups(ctx context.Context, a *app, _ *cobra.Command, _ []string) (list []string) {
+func completeGroups(ctx context.Context, a *App, _ *cobra.Command, _ []string) (list []string) {
 	shards, _ := a.sharded(ctx, kmsg.NewPtrListGroupsRequest())
 	for _, s := range shards {
 		if resp, is := s.Resp.(*kmsg.ListGroupsResponse); is && s.Err == nil {
@@ -119,7 +119,7 @@ func completeGroups(ctx context.Context, a *app, _ *cobra.Command, _ []string) (
 	return list
 }
 
-func completeTxns(ctx context.Context, a *app, _ *cobra.Command, _ []string) (list []string) {
+func completeTxns(ctx context.Context, a *App, _ *cobra.Command, _ []string) (list []string) {
 	rows, _ := a.transactions(ctx, nil, nil)
 	for i := range rows {
 		list = append(list, rows[i].ID)
@@ -128,7 +128,7 @@ func completeTxns(ctx context.Context, a *app, _ *cobra.Command, _ []string) (li
 	return list
 }
 
-func completeTypes(context.Context, *app, *cobra.Command, []string) (list []string) {
+func completeTypes(context.Context, *App, *cobra.Command, []string) (list []string) {
 	for _, k := range configKinds {
 		list = append(list, k.name)
 	}
@@ -136,7 +136,7 @@ func completeTypes(context.Context, *app, *cobra.Command, []string) (list []stri
 }
 
 // completeNames is for NAME: a new topic has none yet, a config's depends on the type.
-func completeNames(ctx context.Context, a *app, cmd *cobra.Command, args []string) (list []string) {
+func completeNames(ctx context.Context, a *App, cmd *cobra.Command, args []string) (list []string) {
 	if cmd.Name() == "create" {
 		return nil
 	}
@@ -164,7 +164,7 @@ func completeNames(ctx context.Context, a *app, cmd *cobra.Command, args []strin
 }
 
 // completeConfigs are the names that the resource has; any topic has those of a new one.
-func completeConfigs(ctx context.Context, a *app, cmd *cobra.Command, args []string) (list []string) {
+func completeConfigs(ctx context.Context, a *App, cmd *cobra.Command, args []string) (list []string) {
 	kind, name := kmsg.ConfigResourceTypeTopic, ""
 	switch {
 	case cmd.Parent().Name() == "config" && len(args) > 1:

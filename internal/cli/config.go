@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func configCommand(a *app) *cobra.Command {
+func configCommand(a *App) *cobra.Command {
 	cmd := Noun("config", "Show and change the configs of topics and brokers",
 		configDescribe(a), configSet(a), configDelete(a))
 	cmd.Long = "Show and change the configs of topics and brokers.\n\n" +
@@ -61,7 +61,7 @@ var configKinds = []struct {
 	{"broker-logger", kmsg.ConfigResourceTypeBrokerLogger},
 }
 
-func configDescribe(a *app) *cobra.Command {
+func configDescribe(a *App) *cobra.Command {
 	var changed bool
 	cmd := &cobra.Command{
 		Use:     "describe TYPE NAME [CONFIG...]",
@@ -69,7 +69,7 @@ func configDescribe(a *app) *cobra.Command {
 		Example: "  millrace config describe topic orders retention.ms\n  millrace config describe broker 1",
 	}
 	cmd.Flags().BoolVar(&changed, "changed", false, "only values that are not defaults")
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		kind, name, err := resource(args[0], args[1])
 		if err != nil {
 			return err
@@ -90,23 +90,23 @@ func configDescribe(a *app) *cobra.Command {
 				shown = append(shown, r)
 			}
 		}
-		if err := a.show(shown, configTable("", shown)); err != nil {
+		if err := a.Show(shown, configTable("", shown)); err != nil {
 			return err
 		}
 		return partly(unknown, len(args)-2)
 	})
 }
 
-func configTable(title string, rows []configRow) *table {
-	t := newTable(title, "NAME", "VALUE", "SOURCE")
+func configTable(title string, rows []configRow) *Table {
+	t := NewTable(title, "NAME", "VALUE", "SOURCE")
 	for _, r := range rows {
-		t.row(r.Name, r.Value, r.Source)
+		t.Row(r.Name, r.Value, r.Source)
 	}
 	return t
 }
 
 // describeConfigs asks for names, for all when there are none; sorted.
-func (a *app) describeConfigs(
+func (a *App) describeConfigs(
 	ctx context.Context, kind kmsg.ConfigResourceType, name string, names []string,
 ) ([]configRow, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
@@ -116,13 +116,13 @@ func (a *app) describeConfigs(
 		res.ConfigNames = names
 	}
 	req.Resources = append(req.Resources, res)
-	resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, a, req)
+	resp, err := Ask[*kmsg.DescribeConfigsResponse](ctx, a, req)
 	if err != nil {
 		return nil, err
 	}
 	var rows []configRow
 	for _, r := range resp.Resources {
-		if err := refused("configs of "+name, r.ErrorCode, r.ErrorMessage); err != nil {
+		if err := Refused("configs of "+name, r.ErrorCode, r.ErrorMessage); err != nil {
 			return nil, err
 		}
 		for _, c := range r.Configs {
@@ -147,7 +147,7 @@ type change struct {
 	value *string
 }
 
-func (a *app) alterConfigs(
+func (a *App) alterConfigs(
 	ctx context.Context, kind kmsg.ConfigResourceType, names []string, changes []change, dryRun bool,
 ) error {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -162,18 +162,18 @@ func (a *app) alterConfigs(
 		}
 		req.Resources = append(req.Resources, res)
 	}
-	resp, err := ask[*kmsg.IncrementalAlterConfigsResponse](ctx, a, req)
+	resp, err := Ask[*kmsg.IncrementalAlterConfigsResponse](ctx, a, req)
 	if err != nil {
 		return err
 	}
-	var rows []status
+	var rows []Status
 	for _, r := range resp.Resources {
 		if kind == kmsg.ConfigResourceTypeBroker && r.ResourceName == "" {
 			r.ResourceName = "default"
 		}
-		rows = append(rows, coded(r.ResourceName, r.ErrorCode, r.ErrorMessage))
+		rows = append(rows, Coded(r.ResourceName, r.ErrorCode, r.ErrorMessage))
 	}
-	return a.statuses(strings.ToUpper(kindName(kind)), rows)
+	return a.Statuses(strings.ToUpper(kindName(kind)), rows)
 }
 
 func kindName(kind kmsg.ConfigResourceType) string {
@@ -186,7 +186,7 @@ func kindName(kind kmsg.ConfigResourceType) string {
 }
 
 func setting(args []string) ([]change, error) {
-	kv, err := pairs(args)
+	kv, err := Pairs(args)
 	var out []change
 	for _, p := range kv {
 		out = append(out, change{kmsg.IncrementalAlterConfigOpSet, p[0], kmsg.StringPtr(p[1])})
@@ -202,7 +202,7 @@ func deleting(names []string) []change {
 	return out
 }
 
-func configSet(a *app) *cobra.Command {
+func configSet(a *App) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "set TYPE NAME CONFIG=VALUE...",
@@ -211,7 +211,7 @@ func configSet(a *app) *cobra.Command {
 			"  millrace config set broker-logger 1 root=DEBUG",
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "let the broker check, change nothing")
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		kind, name, err := resource(args[0], args[1])
 		if err != nil {
 			return err
@@ -224,12 +224,12 @@ func configSet(a *app) *cobra.Command {
 	})
 }
 
-func configDelete(a *app) *cobra.Command {
+func configDelete(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete TYPE NAME CONFIG...",
 		Short: "Delete configs, so that the default holds again",
 	}
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		kind, name, err := resource(args[0], args[1])
 		if err != nil {
 			return err
@@ -238,7 +238,7 @@ func configDelete(a *app) *cobra.Command {
 	})
 }
 
-func topicAlterConfig(a *app) *cobra.Command {
+func topicAlterConfig(a *App) *cobra.Command {
 	var set, remove []string
 	cmd := &cobra.Command{
 		Use:     "alter-config NAME...",
@@ -248,7 +248,7 @@ func topicAlterConfig(a *app) *cobra.Command {
 	cmd.Flags().StringArrayVarP(&set, "set", "s", nil, "name=value to set (repeatable)")
 	cmd.Flags().StringArrayVarP(&remove, "delete", "d", nil, "name to delete (repeatable)")
 	cmd.MarkFlagsOneRequired("set", "delete")
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		changes, err := setting(set)
 		if err != nil {
 			return err

@@ -1,15 +1,21 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
+
+	"millrace/internal/profile"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,51 +25,40 @@ import (
 )
 
 const (
-	defaultBroker  = "127.0.0.1:9092"
-	brokersEnv     = "MILLRACE_BROKERS"
 	defaultTimeout = 15 * time.Second
 	dialTimeout    = 5 * time.Second
 )
 
-// app is what every admin command works with.
-type app struct {
-	brokers []string
+// App is what every admin command works with.
+type App struct {
+	Connection profile.Flags
+
 	json    bool
 	timeout time.Duration
 	silent  bool // nobody reads why it failed
 
-	in  io.Reader
-	out io.Writer
-	cl  *kgo.Client
+	in      io.Reader
+	out     io.Writer
+	cl      *kgo.Client
+	profile *profile.Profile // nil until something connects
+	http    *http.Client
 }
 
 // Commands are the admin commands: topic, group, txn, config, cluster.
 func Commands() []*cobra.Command {
-	a := new(app)
+	a := new(App)
 	cmds := []*cobra.Command{topicCommand(a), groupCommand(a), txnCommand(a), configCommand(a),
 		clusterCommand(a)}
 	for _, c := range cmds {
-		f := c.PersistentFlags()
-		f.StringSliceVar(&a.brokers, "brokers", defaultBrokers(),
-			"brokers to ask first, HOST:PORT (also "+brokersEnv+")")
-		f.BoolVar(&a.json, "json", false, "print JSON instead of tables")
-		f.DurationVar(&a.timeout, "timeout", defaultTimeout, "how long to wait for brokers")
-		a.complete(c)
+		a.Flags(c)
 	}
 	return cmds
 }
 
-func defaultBrokers() []string {
-	if v := os.Getenv(brokersEnv); v != "" {
-		return strings.Split(v, ",")
-	}
-	return []string{defaultBroker}
-}
-
-// verb fills in what a command has in common with the others: streams and a time
+// Verb fills in what a command has in common with the others: streams and a time
 // limit. The client is made by the first request, after the arguments were read.
-func (a *app) verb(cmd *cobra.Command, run func(ctx context.Context, args []string) error) *cobra.Command {
-	return a.open(cmd, func(ctx context.Context, args []string) error {
+func (a *App) Verb(cmd *cobra.Command, run func(ctx context.Context, args []string) error) *cobra.Command {
+	return a.Open(cmd, func(ctx context.Context, args []string) error {
 		ctx, cancel := context.WithTimeout(ctx, a.timeout)
 		defer cancel()
 		defer a.close()
@@ -71,7 +66,7 @@ func (a *app) verb(cmd *cobra.Command, run func(ctx context.Context, args []stri
 	})
 }
 
-func (a *app) close() {
+func (a *App) close() {
 	if a.cl != nil {
 		a.cl.Close()
 		a.cl = nil
@@ -79,7 +74,7 @@ func (a *app) close() {
 }
 
 // client connects at the first call.
-func (a *app) client(ctx context.Context) (*kgo.Client, error) {
+func (a *App) client(ctx context.Context) (*kgo.Client, error) {
 	if a.cl == nil {
 		if err := a.connect(ctx); err != nil {
 			return nil, err
@@ -88,8 +83,8 @@ func (a *app) client(ctx context.Context) (*kgo.Client, error) {
 	return a.cl, nil
 }
 
-// open is verb for commands that run on and make their own client.
-func (a *app) open(cmd *cobra.Command, run func(ctx context.Context, args []string) error) *cobra.Command {
+// Open is Verb for commands that run on and make their own client.
+func (a *App) Open(cmd *cobra.Command, run func(ctx context.Context, args []string) error) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		a.in, a.out = cmd.InOrStdin(), cmd.OutOrStdout()
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
@@ -99,23 +94,25 @@ func (a *app) open(cmd *cobra.Command, run func(ctx context.Context, args []stri
 	return cmd
 }
 
-// connect makes the client and asks one broker for its versions, so that a wrong
-// address is told at once and in plain words.
-func (a *app) connect(ctx context.Context, opts ...kgo.Opt) error {
-	for _, b := range a.brokers {
+// connect makes the client and asks one broker for the others, so that a wrong
+// address or login is told at once and in plain words.
+func (a *App) connect(ctx context.Context, opts ...kgo.Opt) error {
+	if err := a.openProfile(); err != nil {
+		return err
+	}
+	for _, b := range a.profile.Brokers {
 		if _, _, err := net.SplitHostPort(withPort(b)); err != nil {
 			return Usage("--brokers %q: want HOST:PORT", b)
 		}
 	}
-	opts = append([]kgo.Opt{
-		kgo.SeedBrokers(a.brokers...),
+	opts = slices.Concat(a.profile.ClientOptions(min(dialTimeout, a.timeout)), []kgo.Opt{
+		kgo.SeedBrokers(a.profile.Brokers...),
 		kgo.ClientID("millrace-cli"),
 		kgo.MaxVersions(versions()),
 		kgo.RequestRetries(3),
 		kgo.RetryTimeout(a.timeout),
 		kgo.MetadataMinAge(100 * time.Millisecond),
-		kgo.Dialer((&net.Dialer{Timeout: min(dialTimeout, a.timeout)}).DialContext),
-	}, opts...)
+	}, opts)
 	cl, err := kgo.NewClient(opts...)
 	if err != nil {
 		return Usage("%w", err)
@@ -125,7 +122,7 @@ func (a *app) connect(ctx context.Context, opts ...kgo.Opt) error {
 		if a.silent {
 			return err
 		}
-		return unreachable(a.brokers, err)
+		return unreachable(a.profile, err)
 	}
 	a.cl = cl
 	return nil
@@ -143,15 +140,17 @@ func versions() *kversion.Versions {
 }
 
 // ping keeps the first address that answers: the client would spend its retries on those that do not.
-func (a *app) ping(ctx context.Context, cl *kgo.Client) error {
+func (a *App) ping(ctx context.Context, cl *kgo.Client) error {
 	var last error
 	for i, seed := range cl.SeedBrokers() {
-		req := kmsg.NewPtrApiVersionsRequest()
-		req.ClientSoftwareName, req.ClientSoftwareVersion = "millrace-cli", "1"
-		if _, last = seed.Request(ctx, req); last == nil && len(a.brokers) == 1 {
+		req := kmsg.NewPtrMetadataRequest() // ApiVersions would be answered without a login
+		req.Topics = []kmsg.MetadataRequestTopic{}
+		if _, last = seed.Request(ctx, req); last == nil && len(a.profile.Brokers) == 1 {
 			return nil
 		} else if last == nil {
-			return cl.UpdateSeedBrokers(a.brokers[i])
+			return cl.UpdateSeedBrokers(a.profile.Brokers[i])
+		} else if errors.Is(last, kerr.SaslAuthenticationFailed) {
+			break // the others have the same users
 		}
 	}
 	return last
@@ -165,11 +164,11 @@ func withPort(b string) string {
 }
 
 // millis is the client's time limit in the form that requests carry.
-func (a *app) millis() int32 { return int32(min(a.timeout, time.Hour).Milliseconds()) }
+func (a *App) millis() int32 { return int32(min(a.timeout, time.Hour).Milliseconds()) }
 
-// coded turns a broker's error code and message into a status.
-func coded(name string, code int16, message *string) status {
-	s := status{Name: name, Status: ok}
+// Coded turns a broker's error code and message into a status.
+func Coded(name string, code int16, message *string) Status {
+	s := Status{Name: name, Status: ok}
 	if err := kerr.ErrorForCode(code); err != nil {
 		s.Status = codeName(code)
 		s.Message = kerr.TypedErrorForCode(code).Description
@@ -179,6 +178,7 @@ func coded(name string, code int16, message *string) status {
 		if plain := plainer[code]; plain != "" && s.Message == kerr.TypedErrorForCode(code).Description {
 			s.Message = plain
 		}
+		s.Message = cmp.Or(denied[code], s.Message)
 	}
 	return s
 }
@@ -193,6 +193,19 @@ var plainer = map[int16]string{
 	kerr.CoordinatorLoadInProgress.Code: "its coordinator has just started: try again in a moment",
 }
 
+// denied has words for missing rights, of which Kafka's messages say nothing or quote the whole request.
+var denied = map[int16]string{
+	kerr.TopicAuthorizationFailed.Code:           noRight("topic", "--topic"),
+	kerr.GroupAuthorizationFailed.Code:           noRight("group", "--group"),
+	kerr.ClusterAuthorizationFailed.Code:         noRight("cluster", "--cluster"),
+	kerr.TransactionalIDAuthorizationFailed.Code: noRight("transactional id", "--transactional-id"),
+}
+
+func noRight(resource, flag string) string {
+	return "you have no right to do this with the " + resource + "; an administrator grants it by " +
+		"'millrace acl create " + flag + "'"
+}
+
 func codeName(code int16) string {
 	if e := kerr.TypedErrorForCode(code); e != nil {
 		return e.Message
@@ -200,9 +213,9 @@ func codeName(code int16) string {
 	return fmt.Sprintf("error %d", code)
 }
 
-// refused is the error for an answer whose code is not 0, or nil.
-func refused(what string, code int16, message *string) error {
-	s := coded(what, code, message)
+// Refused is the error for an answer whose code is not 0, or nil.
+func Refused(what string, code int16, message *string) error {
+	s := Coded(what, code, message)
 	if s.Status == ok {
 		return nil
 	}
@@ -210,7 +223,7 @@ func refused(what string, code int16, message *string) error {
 }
 
 // sharded sends req to every broker that has to do with it.
-func (a *app) sharded(ctx context.Context, req kmsg.Request) ([]kgo.ResponseShard, error) {
+func (a *App) sharded(ctx context.Context, req kmsg.Request) ([]kgo.ResponseShard, error) {
 	cl, err := a.client(ctx)
 	if err != nil {
 		return nil, err
@@ -218,8 +231,8 @@ func (a *app) sharded(ctx context.Context, req kmsg.Request) ([]kgo.ResponseShar
 	return cl.RequestSharded(ctx, req), nil
 }
 
-// ask is cl.Request with the answer's type.
-func ask[Resp kmsg.Response](ctx context.Context, a *app, req kmsg.Request) (Resp, error) {
+// Ask is cl.Request with the answer's type.
+func Ask[Resp kmsg.Response](ctx context.Context, a *App, req kmsg.Request) (Resp, error) {
 	var none Resp
 	cl, err := a.client(ctx)
 	if err != nil {
@@ -239,8 +252,8 @@ func ask[Resp kmsg.Response](ctx context.Context, a *app, req kmsg.Request) (Res
 	return resp.(Resp), nil
 }
 
-// pairs reads name=value arguments.
-func pairs(args []string) ([][2]string, error) {
+// Pairs reads name=value arguments.
+func Pairs(args []string) ([][2]string, error) {
 	var out [][2]string
 	for _, arg := range args {
 		k, v, found := strings.Cut(arg, "=")

@@ -19,7 +19,7 @@ type consumeFlags struct {
 	untilEnd, committed   bool
 }
 
-func topicConsume(a *app) *cobra.Command {
+func topicConsume(a *App) *cobra.Command {
 	var cf consumeFlags
 	cmd := &cobra.Command{
 		Use:   "consume NAME...",
@@ -40,7 +40,7 @@ func topicConsume(a *app) *cobra.Command {
 	f.BoolVarP(&cf.untilEnd, "until-end", "e", false, "stop where the topics ended when the command began")
 	f.BoolVar(&cf.committed, "read-committed", false, "leave out records of open and aborted transactions")
 	cmd.MarkFlagsMutuallyExclusive("group", "partitions")
-	return a.open(cmd, func(ctx context.Context, args []string) error {
+	return a.Open(cmd, func(ctx context.Context, args []string) error {
 		format, err := kgo.NewRecordFormatter(cf.format)
 		if err != nil {
 			return Usage("--format: %w", err)
@@ -63,7 +63,7 @@ func topicConsume(a *app) *cobra.Command {
 
 // consumption is one run of the command.
 type consumption struct {
-	a      *app
+	a      *App
 	flags  *consumeFlags
 	format *kgo.RecordFormatter
 	out    *bufio.Writer
@@ -131,7 +131,7 @@ func (c *consumption) findEnds(ctx context.Context, places map[string][]int32, f
 	}
 	c.ends = make(map[place]int64)
 	for at, e := range ends {
-		if err := refused("end of "+at.topic, e.code, nil); err != nil {
+		if err := Refused("end of "+at.topic, e.code, nil); err != nil {
 			return err
 		}
 		position, committed := commits[at]

@@ -5,7 +5,7 @@
 // Not its job: running a broker (cmd/millrace), judging a machine (cli/doctor), and
 // private ways into a broker: what a command here can do, every Kafka client can.
 //
-// Data in: flags, MILLRACE_BROKERS, answers of brokers. Data out: tables with
+// Data in: flags, a connection profile, answers of brokers. Data out: tables with
 // upper-case headings, or with --json one JSON document, on stdout; errors on stderr.
 //
 // Invariants:

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func groupCommand(a *app) *cobra.Command {
+func groupCommand(a *App) *cobra.Command {
 	return Noun("group", "Show, move and delete consumer groups",
 		groupList(a), groupDescribe(a), groupSeek(a), groupDelete(a), groupDeleteOffsets(a), groupExplain(a))
 }
@@ -29,11 +29,11 @@ type groupRow struct {
 var groupStates = []string{"Stable", empty, "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling",
 	"NotReady", dead}
 
-func groupList(a *app) *cobra.Command {
+func groupList(a *App) *cobra.Command {
 	var states []string
 	cmd := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List groups of all brokers"}
 	cmd.Flags().StringSliceVar(&states, "states", nil, "only groups in these states (Stable, Empty, ...)")
-	return a.verb(cmd, func(ctx context.Context, _ []string) error {
+	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
 		for _, s := range states {
 			if !slices.ContainsFunc(groupStates, func(known string) bool { return strings.EqualFold(s, known) }) {
 				return Usage("--states %q: want %s", s, strings.Join(groupStates, ", "))
@@ -53,7 +53,7 @@ func groupList(a *app) *cobra.Command {
 				continue
 			}
 			resp := s.Resp.(*kmsg.ListGroupsResponse)
-			if err := refused(fmt.Sprintf("broker %d", s.Meta.NodeID), resp.ErrorCode, nil); err != nil {
+			if err := Refused(fmt.Sprintf("broker %d", s.Meta.NodeID), resp.ErrorCode, nil); err != nil {
 				failed = append(failed, err)
 			}
 			for _, g := range resp.Groups {
@@ -61,11 +61,11 @@ func groupList(a *app) *cobra.Command {
 			}
 		}
 		sort.Slice(rows, func(i, j int) bool { return rows[i].Group < rows[j].Group })
-		t := newTable("", "BROKER", "GROUP", "PROTOCOL-TYPE", "STATE")
+		t := NewTable("", "BROKER", "GROUP", "PROTOCOL-TYPE", "STATE")
 		for _, r := range rows {
-			t.row(r.Broker, r.Group, orDash(r.Protocol), orDash(r.State))
+			t.Row(r.Broker, r.Group, orDash(r.Protocol), orDash(r.State))
 		}
-		if err := a.show(rows, t); err != nil {
+		if err := a.Show(rows, t); err != nil {
 			return err
 		}
 		if len(failed) > 0 {
@@ -75,26 +75,26 @@ func groupList(a *app) *cobra.Command {
 	})
 }
 
-func groupDelete(a *app) *cobra.Command {
+func groupDelete(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete GROUP...", Short: "Delete empty groups and their commits",
 	}
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		req := kmsg.NewPtrDeleteGroupsRequest()
 		req.Groups = args
-		resp, err := ask[*kmsg.DeleteGroupsResponse](ctx, a, req)
+		resp, err := Ask[*kmsg.DeleteGroupsResponse](ctx, a, req)
 		if err != nil {
 			return err
 		}
-		var rows []status
+		var rows []Status
 		for _, g := range resp.Groups {
-			rows = append(rows, coded(g.Group, g.ErrorCode, nil))
+			rows = append(rows, Coded(g.Group, g.ErrorCode, nil))
 		}
-		return a.statuses("GROUP", rows)
+		return a.Statuses("GROUP", rows)
 	})
 }
 
-func groupDeleteOffsets(a *app) *cobra.Command {
+func groupDeleteOffsets(a *App) *cobra.Command {
 	var topics []string
 	cmd := &cobra.Command{
 		Use:     "delete-offsets GROUP",
@@ -103,7 +103,7 @@ func groupDeleteOffsets(a *app) *cobra.Command {
 	}
 	cmd.Flags().StringArrayVar(&topics, "topic", nil, "TOPIC or TOPIC:PARTITION,... (repeatable)")
 	_ = cmd.MarkFlagRequired("topic")
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		want, err := parsePlaces(topics)
 		if err != nil {
 			return err
@@ -124,21 +124,21 @@ func groupDeleteOffsets(a *app) *cobra.Command {
 			}
 			req.Topics = append(req.Topics, t)
 		}
-		resp, err := ask[*kmsg.OffsetDeleteResponse](ctx, a, req)
+		resp, err := Ask[*kmsg.OffsetDeleteResponse](ctx, a, req)
 		if err != nil {
 			return err
 		}
-		if err := refused("group "+args[0], resp.ErrorCode, nil); err != nil {
+		if err := Refused("group "+args[0], resp.ErrorCode, nil); err != nil {
 			return err
 		}
-		var rows []status
+		var rows []Status
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				rows = append(rows, coded(fmt.Sprintf("%s/%d", t.Topic, p.Partition), p.ErrorCode, nil))
+				rows = append(rows, Coded(fmt.Sprintf("%s/%d", t.Topic, p.Partition), p.ErrorCode, nil))
 			}
 		}
 		sort.Slice(rows, func(i, j int) bool { return rows[i].Name < rows[j].Name })
-		return a.statuses("PARTITION", rows)
+		return a.Statuses("PARTITION", rows)
 	})
 }
 
@@ -148,22 +148,22 @@ const (
 )
 
 // committed asks for a group's commits, all of them.
-func (a *app) committed(ctx context.Context, group string) (map[place]int64, error) {
+func (a *App) committed(ctx context.Context, group string) (map[place]int64, error) {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Group = group // v0 to v7; above, the list
 	g := kmsg.NewOffsetFetchRequestGroup()
 	g.Group = group
 	req.Groups = append(req.Groups, g)
-	resp, err := ask[*kmsg.OffsetFetchResponse](ctx, a, req)
+	resp, err := Ask[*kmsg.OffsetFetchResponse](ctx, a, req)
 	if err != nil {
 		return nil, err
 	}
 	out := make(map[place]int64)
-	if err := refused("commits of "+group, resp.ErrorCode, nil); err != nil {
+	if err := Refused("commits of "+group, resp.ErrorCode, nil); err != nil {
 		return nil, err
 	}
 	for _, g := range resp.Groups {
-		if err := refused("commits of "+group, g.ErrorCode, nil); err != nil {
+		if err := Refused("commits of "+group, g.ErrorCode, nil); err != nil {
 			return nil, err
 		}
 		for _, t := range g.Topics {

@@ -34,15 +34,15 @@ type lagRow struct {
 	Error     string `json:"error,omitempty"`
 }
 
-func groupDescribe(a *app) *cobra.Command {
+func groupDescribe(a *App) *cobra.Command {
 	var summary bool
 	cmd := &cobra.Command{
 		Use: "describe GROUP...", Short: "Show members, commits and lag of groups",
 	}
 	cmd.Flags().BoolVarP(&summary, "print-summary", "s", false, "the summary only")
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		details := []groupDetail{}
-		var tables []*table
+		var tables []*Table
 		var failed []error
 		for _, group := range args {
 			d, err := a.groupDetail(ctx, group)
@@ -60,30 +60,30 @@ func groupDescribe(a *app) *cobra.Command {
 			details = append(details, *d)
 			tables = append(tables, groupTables(d, summary)...)
 		}
-		if err := a.show(details, tables...); err != nil {
+		if err := a.Show(details, tables...); err != nil {
 			return err
 		}
 		return partly(failed, len(args))
 	})
 }
 
-func groupTables(d *groupDetail, summary bool) []*table {
-	head := newTable("", "GROUP", "COORDINATOR", "STATE", "BALANCER", "MEMBERS", "TOTAL-LAG")
-	head.row(d.Group, numberOrDash(d.Coordinator), d.State, orDash(d.Balancer), d.Members, d.TotalLag)
+func groupTables(d *groupDetail, summary bool) []*Table {
+	head := NewTable("", "GROUP", "COORDINATOR", "STATE", "BALANCER", "MEMBERS", "TOTAL-LAG")
+	head.Row(d.Group, numberOrDash(d.Coordinator), d.State, orDash(d.Balancer), d.Members, d.TotalLag)
 	if summary {
-		return []*table{head}
+		return []*Table{head}
 	}
-	t := newTable("", "TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-START-OFFSET", "LOG-END-OFFSET", "LAG",
+	t := NewTable("", "TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-START-OFFSET", "LOG-END-OFFSET", "LAG",
 		"MEMBER-ID", "CLIENT-ID", "HOST")
 	for _, r := range d.Offsets {
 		lag := numberOrDash(r.Lag)
 		if r.Error != "" {
 			lag = r.Error
 		}
-		t.row(r.Topic, r.Partition, numberOrDash(r.Current), r.Start, r.End, lag,
+		t.Row(r.Topic, r.Partition, numberOrDash(r.Current), r.Start, r.End, lag,
 			orDash(r.Member), orDash(r.Client), orDash(r.Host))
 	}
-	return []*table{head, t}
+	return []*Table{head, t}
 }
 
 func numberOrDash[N int32 | int64](n *N) string {
@@ -96,7 +96,7 @@ func numberOrDash[N int32 | int64](n *N) string {
 // owner is the member that a partition is assigned to.
 type owner struct{ member, instance, client, host string }
 
-func (a *app) groupDetail(ctx context.Context, group string) (*groupDetail, error) {
+func (a *App) groupDetail(ctx context.Context, group string) (*groupDetail, error) {
 	g, err := a.describeGroup(ctx, group)
 	if err != nil {
 		return nil, err
@@ -192,11 +192,11 @@ func assigned(g *kmsg.DescribeGroupsResponseGroup) map[place]owner {
 }
 
 // coordinator is the node id of a group's coordinator, nil when the brokers do not say.
-func (a *app) coordinator(ctx context.Context, group string) *int32 {
+func (a *App) coordinator(ctx context.Context, group string) *int32 {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorKey = group
 	req.CoordinatorKeys = []string{group}
-	resp, err := ask[*kmsg.FindCoordinatorResponse](ctx, a, req)
+	resp, err := Ask[*kmsg.FindCoordinatorResponse](ctx, a, req)
 	switch {
 	case err != nil:
 		return nil

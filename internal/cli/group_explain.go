@@ -13,21 +13,20 @@ import (
 	figures "millrace/internal/admin/status"
 )
 
-func groupExplain(a *app) *cobra.Command {
-	var admin string
+func groupExplain(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "explain GROUP", Short: "Say why a group lags, rebalances or is stuck",
 		Long: "Say why a group lags, rebalances or is stuck: who holds it up and for how long, what was\n" +
 			"committed last, and which partition is furthest behind. The broker's admin server tells it.",
 	}
-	adminFlag(cmd, &admin)
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
+	a.AdminFlags(cmd)
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		var s figures.GroupState
-		if err := adminCall(ctx, http.MethodGet, admin, "/v1/groups/"+url.PathEscape(args[0]), nil, &s); err != nil {
+		if err := a.AdminCall(ctx, http.MethodGet, "/v1/groups/"+url.PathEscape(args[0]), nil, &s); err != nil {
 			return err
 		}
 		if a.json {
-			return a.show(s)
+			return a.Show(s)
 		}
 		for _, line := range explained(args[0], &s) {
 			fmt.Fprintln(a.out, line)

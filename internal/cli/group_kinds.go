@@ -20,8 +20,8 @@ type groupView struct {
 }
 
 // describeGroup asks the coordinator of one group; the state dead says that it does not exist.
-func (a *app) describeGroup(ctx context.Context, group string) (*groupView, error) {
-	resp, err := ask[*kmsg.DescribeGroupsResponse](ctx, a, &kmsg.DescribeGroupsRequest{Groups: []string{group}})
+func (a *App) describeGroup(ctx context.Context, group string) (*groupView, error) {
+	resp, err := Ask[*kmsg.DescribeGroupsResponse](ctx, a, &kmsg.DescribeGroupsRequest{Groups: []string{group}})
 	if err != nil {
 		return nil, err
 	}
@@ -30,9 +30,9 @@ func (a *app) describeGroup(ctx context.Context, group string) (*groupView, erro
 	}
 	if g := &resp.Groups[0]; g.ErrorCode != kerr.GroupIDNotFound.Code && g.State != dead {
 		return &groupView{state: g.State, balancer: g.Protocol, members: len(g.Members), owners: assigned(g)},
-			refused("group "+group, g.ErrorCode, g.ErrorMessage)
+			Refused("group "+group, g.ErrorCode, g.ErrorMessage)
 	}
-	listed, err := ask[*kmsg.ListGroupsResponse](ctx, a, kmsg.NewPtrListGroupsRequest())
+	listed, err := Ask[*kmsg.ListGroupsResponse](ctx, a, kmsg.NewPtrListGroupsRequest())
 	if err != nil {
 		return nil, err
 	}
@@ -57,8 +57,8 @@ func (v *groupView) give(o owner, topic string, partitions []int32) {
 	}
 }
 
-func (v *groupView) consumers(ctx context.Context, a *app, group string) error {
-	resp, err := ask[*kmsg.ConsumerGroupDescribeResponse](ctx, a,
+func (v *groupView) consumers(ctx context.Context, a *App, group string) error {
+	resp, err := Ask[*kmsg.ConsumerGroupDescribeResponse](ctx, a,
 		&kmsg.ConsumerGroupDescribeRequest{Groups: []string{group}})
 	if err != nil || len(resp.Groups) == 0 {
 		return err
@@ -70,11 +70,11 @@ func (v *groupView) consumers(ctx context.Context, a *app, group string) error {
 			v.give(owner{m.MemberID, deref(m.InstanceID), m.ClientID, m.ClientHost}, t.Topic, t.Partitions)
 		}
 	}
-	return refused("group "+group, g.ErrorCode, g.ErrorMessage)
+	return Refused("group "+group, g.ErrorCode, g.ErrorMessage)
 }
 
-func (v *groupView) sharers(ctx context.Context, a *app, group string) error {
-	resp, err := ask[*kmsg.ShareGroupDescribeResponse](ctx, a,
+func (v *groupView) sharers(ctx context.Context, a *App, group string) error {
+	resp, err := Ask[*kmsg.ShareGroupDescribeResponse](ctx, a,
 		&kmsg.ShareGroupDescribeRequest{GroupIDs: []string{group}})
 	if err != nil || len(resp.Groups) == 0 {
 		return err
@@ -86,12 +86,12 @@ func (v *groupView) sharers(ctx context.Context, a *app, group string) error {
 			v.give(owner{m.MemberID, "", m.ClientID, m.ClientHost}, t.Topic, t.Partitions)
 		}
 	}
-	return refused("group "+group, g.ErrorCode, g.ErrorMessage)
+	return Refused("group "+group, g.ErrorCode, g.ErrorMessage)
 }
 
 // streams gives each member the partitions that its active tasks read.
-func (v *groupView) streams(ctx context.Context, a *app, group string) error {
-	resp, err := ask[*kmsg.StreamsGroupDescribeResponse](ctx, a,
+func (v *groupView) streams(ctx context.Context, a *App, group string) error {
+	resp, err := Ask[*kmsg.StreamsGroupDescribeResponse](ctx, a,
 		&kmsg.StreamsGroupDescribeRequest{Groups: []string{group}})
 	if err != nil || len(resp.Groups) == 0 {
 		return err
@@ -113,17 +113,17 @@ func (v *groupView) streams(ctx context.Context, a *app, group string) error {
 			}
 		}
 	}
-	return refused("group "+group, g.ErrorCode, g.ErrorMessage)
+	return Refused("group "+group, g.ErrorCode, g.ErrorMessage)
 }
 
 // positions are a group's commits. Of a share group they are its start offsets; it may be done with records
 // behind those, so its lags are the broker's.
-func (a *app) positions(ctx context.Context, group string, v *groupView) (at, lags map[place]int64, err error) {
+func (a *App) positions(ctx context.Context, group string, v *groupView) (at, lags map[place]int64, err error) {
 	if !v.shared {
 		at, err = a.committed(ctx, group)
 		return at, nil, err
 	}
-	resp, err := ask[*kmsg.DescribeShareGroupOffsetsResponse](ctx, a, &kmsg.DescribeShareGroupOffsetsRequest{
+	resp, err := Ask[*kmsg.DescribeShareGroupOffsetsResponse](ctx, a, &kmsg.DescribeShareGroupOffsetsRequest{
 		Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}})
 	if err != nil || len(resp.Groups) == 0 {
 		return nil, nil, err
@@ -137,5 +137,5 @@ func (a *app) positions(ctx context.Context, group string, v *groupView) (at, la
 			}
 		}
 	}
-	return at, lags, refused("offsets of "+group, g.ErrorCode, g.ErrorMessage)
+	return at, lags, Refused("offsets of "+group, g.ErrorCode, g.ErrorMessage)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func groupSeek(a *app) *cobra.Command {
+func groupSeek(a *App) *cobra.Command {
 	var to string
 	var topics []string
 	var dryRun bool
@@ -30,7 +30,7 @@ func groupSeek(a *app) *cobra.Command {
 		"TOPIC or TOPIC:PARTITION,... (repeatable; default: what the group committed)")
 	f.BoolVar(&dryRun, "dry-run", false, "show what would be done, change nothing")
 	_ = cmd.MarkFlagRequired("to")
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		target, err := parseTarget(to, time.Now())
 		if err != nil {
 			return err
@@ -104,7 +104,7 @@ type seekRow struct {
 	Status    string `json:"status"`
 }
 
-func (a *app) seek(ctx context.Context, group string, to target, want map[string][]int32, dryRun bool) error {
+func (a *App) seek(ctx context.Context, group string, to target, want map[string][]int32, dryRun bool) error {
 	g, err := a.describeGroup(ctx, group)
 	if err != nil {
 		return err
@@ -144,8 +144,8 @@ func (a *app) seek(ctx context.Context, group string, to target, want map[string
 	return a.showSeek(rows, dryRun)
 }
 
-func (a *app) showSeek(rows []seekRow, dryRun bool) error {
-	t := newTable("", "TOPIC", "PARTITION", "PRIOR-OFFSET", "NEW-OFFSET", "STATUS")
+func (a *App) showSeek(rows []seekRow, dryRun bool) error {
+	t := NewTable("", "TOPIC", "PARTITION", "PRIOR-OFFSET", "NEW-OFFSET", "STATUS")
 	failed := 0
 	for i := range rows {
 		if dryRun {
@@ -153,9 +153,9 @@ func (a *app) showSeek(rows []seekRow, dryRun bool) error {
 		} else if rows[i].Status != ok {
 			failed++
 		}
-		t.row(rows[i].Topic, rows[i].Partition, numberOrDash(rows[i].Prior), rows[i].New, rows[i].Status)
+		t.Row(rows[i].Topic, rows[i].Partition, numberOrDash(rows[i].Prior), rows[i].New, rows[i].Status)
 	}
-	if err := a.show(rows, t); err != nil {
+	if err := a.Show(rows, t); err != nil {
 		return err
 	}
 	if failed > 0 {
@@ -165,7 +165,7 @@ func (a *app) showSeek(rows []seekRow, dryRun bool) error {
 }
 
 // targets works out the new offset of every place, inside what its log holds.
-func (a *app) targets(
+func (a *App) targets(
 	ctx context.Context, places map[string][]int32, commits map[place]int64, to target,
 ) ([]seekRow, error) {
 	start, end, err := a.extents(ctx, places)
@@ -183,7 +183,7 @@ func (a *app) targets(
 		for _, p := range parts {
 			pl := place{topic, p}
 			for _, f := range []found{start[pl], end[pl], at[pl]} {
-				if err := refused(topic, f.code, nil); err != nil {
+				if err := Refused(topic, f.code, nil); err != nil {
 					return nil, err
 				}
 			}
@@ -223,7 +223,7 @@ func (t target) offset(prior, start, end, byTime int64) int64 {
 }
 
 // commitRows commits as a tool does: no member, no generation.
-func (a *app) commitRows(ctx context.Context, group string, rows []seekRow) error {
+func (a *App) commitRows(ctx context.Context, group string, rows []seekRow) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = group
 	req.Generation = -1
@@ -241,7 +241,7 @@ func (a *app) commitRows(ctx context.Context, group string, rows []seekRow) erro
 		p.Partition, p.Offset = r.Partition, r.New
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
 	}
-	resp, err := ask[*kmsg.OffsetCommitResponse](ctx, a, req)
+	resp, err := Ask[*kmsg.OffsetCommitResponse](ctx, a, req)
 	if err != nil {
 		return err
 	}

@@ -10,18 +10,20 @@ import (
 	"unicode/utf8"
 )
 
-// table is rows under upper-case headings. Columns whose every value is a number
+// Table is rows under upper-case headings. Columns whose every value is a number
 // are aligned to the right.
-type table struct {
+type Table struct {
 	title string
 	heads []string
 	rows  [][]string
 	notes []string // sentences below it
 }
 
-func newTable(title string, heads ...string) *table { return &table{title: title, heads: heads} }
+// NewTable has no rows yet; the title may be empty.
+func NewTable(title string, heads ...string) *Table { return &Table{title: title, heads: heads} }
 
-func (t *table) row(values ...any) {
+// Row adds one, with a value for each heading.
+func (t *Table) Row(values ...any) {
 	cells := make([]string, len(values))
 	for i, v := range values {
 		cells[i] = printable(fmt.Sprint(v))
@@ -39,7 +41,7 @@ func printable(s string) string {
 	}, s)
 }
 
-func (t *table) write(w io.Writer) {
+func (t *Table) write(w io.Writer) {
 	if t.title != "" {
 		fmt.Fprintln(w, t.title)
 		fmt.Fprintln(w, strings.Repeat("=", len(t.title)))
@@ -81,8 +83,8 @@ func number(s string) bool {
 	return s == "-" || digits != "" && strings.Trim(digits, "0123456789.") == ""
 }
 
-// show writes v as JSON when asked, the tables otherwise, a blank line between.
-func (a *app) show(v any, tables ...*table) error {
+// Show writes v as JSON when asked, the tables otherwise, a blank line between.
+func (a *App) Show(v any, tables ...*Table) error {
 	if a.json {
 		enc := json.NewEncoder(a.out)
 		enc.SetIndent("", "  ")
@@ -98,8 +100,8 @@ func (a *app) show(v any, tables ...*table) error {
 	return nil
 }
 
-// status is one row of a command that does the same to several things.
-type status struct {
+// Status is one row of a command that does the same to several things.
+type Status struct {
 	Name    string `json:"name"`
 	Status  string `json:"status"`
 	Message string `json:"message,omitempty"`
@@ -108,32 +110,32 @@ type status struct {
 const ok = "OK"
 
 // words are what went wrong, then Kafka's name for it.
-func (s *status) words() string {
+func (s *Status) words() string {
 	if s.Message == "" {
 		return s.Status
 	}
 	return printable(strings.TrimSuffix(s.Message, ".")) + " (" + s.Status + ")"
 }
 
-// statuses shows what went well under a heading (in JSON everything), and fails with the rest.
-func (a *app) statuses(head string, rows []status) error {
-	t := newTable("", head, "STATUS")
+// Statuses shows what went well under a heading (in JSON everything), and fails with the rest.
+func (a *App) Statuses(head string, rows []Status) error {
+	t := NewTable("", head, "STATUS")
 	var failed []error
 	for _, r := range rows {
 		if r.Status == ok {
-			t.row(r.Name, ok)
+			t.Row(r.Name, ok)
 			continue
 		}
 		failed = append(failed, fmt.Errorf("%s %s: %s", strings.ToLower(head), printable(r.Name), r.words()))
 	}
 	if rows == nil {
-		rows = []status{}
+		rows = []Status{}
 	}
-	var tables []*table
+	var tables []*Table
 	if len(t.rows) > 0 {
 		tables = append(tables, t)
 	}
-	if err := a.show(rows, tables...); err != nil {
+	if err := a.Show(rows, tables...); err != nil {
 		return err
 	}
 	return partly(failed, len(rows))

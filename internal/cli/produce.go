@@ -19,7 +19,7 @@ type produceFlags struct {
 	tombstone, quiet   bool
 }
 
-func topicProduce(a *app) *cobra.Command {
+func topicProduce(a *App) *cobra.Command {
 	var pf produceFlags
 	cmd := &cobra.Command{
 		Use:   "produce NAME",
@@ -38,7 +38,7 @@ func topicProduce(a *app) *cobra.Command {
 	f.IntVar(&pf.acks, "acks", -1, "-1 all in sync, 1 the leader, 0 none")
 	f.BoolVarP(&pf.tombstone, "tombstone", "Z", false, "an empty value becomes null")
 	f.BoolVarP(&pf.quiet, "quiet", "q", false, "print nothing for records written")
-	return a.open(cmd, func(ctx context.Context, args []string) error {
+	return a.Open(cmd, func(ctx context.Context, args []string) error {
 		opts, err := pf.options(args[0])
 		if err != nil {
 			return err
@@ -99,7 +99,7 @@ func (pf *produceFlags) recordHeaders() ([]kgo.RecordHeader, error) {
 }
 
 // produce reads, sends and reports. Every record's fate is known before it returns.
-func (a *app) produce(
+func (a *App) produce(
 	ctx context.Context, r *kgo.RecordReader, pf *produceFlags, headers []kgo.RecordHeader, keyed bool,
 ) error {
 	var mu sync.Mutex // acknowledgements come from the client's goroutines

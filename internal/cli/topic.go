@@ -11,13 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func topicCommand(a *app) *cobra.Command {
+func topicCommand(a *App) *cobra.Command {
 	return Noun("topic", "Create, show, change, write and read topics",
 		topicCreate(a), topicList(a), topicDescribe(a), topicDelete(a), topicAddPartitions(a),
 		topicAlterConfig(a), topicTrim(a), topicProduce(a), topicConsume(a))
 }
 
-func topicCreate(a *app) *cobra.Command {
+func topicCreate(a *App) *cobra.Command {
 	var partitions int32
 	var replicas int16
 	var configs []string
@@ -33,8 +33,8 @@ func topicCreate(a *app) *cobra.Command {
 	f.StringArrayVarP(&configs, "config", "c", nil, "topic config name=value (repeatable)")
 	f.BoolVar(&ifNotExists, "if-not-exists", false, "a topic that exists is no failure")
 	f.BoolVar(&dryRun, "dry-run", false, "let the broker check, create nothing")
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
-		kv, err := pairs(configs)
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
+		kv, err := Pairs(configs)
 		if err != nil {
 			return err
 		}
@@ -50,24 +50,24 @@ func topicCreate(a *app) *cobra.Command {
 			}
 			req.Topics = append(req.Topics, t)
 		}
-		resp, err := ask[*kmsg.CreateTopicsResponse](ctx, a, req)
+		resp, err := Ask[*kmsg.CreateTopicsResponse](ctx, a, req)
 		if err != nil {
 			return err
 		}
-		var rows []status
+		var rows []Status
 		for _, t := range resp.Topics {
 			if ifNotExists && t.ErrorCode == kerr.TopicAlreadyExists.Code {
 				t.ErrorCode = 0
 			}
-			rows = append(rows, coded(t.Topic, t.ErrorCode, t.ErrorMessage))
+			rows = append(rows, Coded(t.Topic, t.ErrorCode, t.ErrorMessage))
 		}
-		return a.statuses("TOPIC", rows)
+		return a.Statuses("TOPIC", rows)
 	})
 }
 
-func topicDelete(a *app) *cobra.Command {
+func topicDelete(a *App) *cobra.Command {
 	cmd := &cobra.Command{Use: "delete NAME...", Short: "Delete topics and their data"}
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		req := kmsg.NewPtrDeleteTopicsRequest()
 		req.TimeoutMillis, req.TopicNames = a.millis(), args
 		for _, name := range args {
@@ -75,19 +75,19 @@ func topicDelete(a *app) *cobra.Command {
 			t.Topic = kmsg.StringPtr(name)
 			req.Topics = append(req.Topics, t)
 		}
-		resp, err := ask[*kmsg.DeleteTopicsResponse](ctx, a, req)
+		resp, err := Ask[*kmsg.DeleteTopicsResponse](ctx, a, req)
 		if err != nil {
 			return err
 		}
-		var rows []status
+		var rows []Status
 		for _, t := range resp.Topics {
-			rows = append(rows, coded(deref(t.Topic), t.ErrorCode, t.ErrorMessage))
+			rows = append(rows, Coded(deref(t.Topic), t.ErrorCode, t.ErrorMessage))
 		}
-		return a.statuses("TOPIC", rows)
+		return a.Statuses("TOPIC", rows)
 	})
 }
 
-func topicAddPartitions(a *app) *cobra.Command {
+func topicAddPartitions(a *App) *cobra.Command {
 	var add, total int32
 	var dryRun bool
 	cmd := &cobra.Command{
@@ -99,7 +99,7 @@ func topicAddPartitions(a *app) *cobra.Command {
 	f.BoolVar(&dryRun, "dry-run", false, "let the broker check, change nothing")
 	cmd.MarkFlagsMutuallyExclusive("num", "total")
 	cmd.MarkFlagsOneRequired("num", "total")
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		if add < 0 || total < 0 {
 			return Usage("a number of partitions cannot be negative")
 		}
@@ -109,11 +109,11 @@ func topicAddPartitions(a *app) *cobra.Command {
 		}
 		req := kmsg.NewPtrCreatePartitionsRequest()
 		req.TimeoutMillis, req.ValidateOnly = a.millis(), dryRun
-		var rows []status
+		var rows []Status
 		for i := range topics {
 			t := &topics[i]
 			if t.ErrorCode != 0 {
-				rows = append(rows, coded(deref(t.Topic), t.ErrorCode, nil))
+				rows = append(rows, Coded(deref(t.Topic), t.ErrorCode, nil))
 				continue
 			}
 			r := kmsg.NewCreatePartitionsRequestTopic()
@@ -124,15 +124,15 @@ func topicAddPartitions(a *app) *cobra.Command {
 			req.Topics = append(req.Topics, r)
 		}
 		if len(req.Topics) > 0 {
-			resp, err := ask[*kmsg.CreatePartitionsResponse](ctx, a, req)
+			resp, err := Ask[*kmsg.CreatePartitionsResponse](ctx, a, req)
 			if err != nil {
 				return err
 			}
 			for _, t := range resp.Topics {
-				rows = append(rows, coded(t.Topic, t.ErrorCode, t.ErrorMessage))
+				rows = append(rows, Coded(t.Topic, t.ErrorCode, t.ErrorMessage))
 			}
 		}
-		return a.statuses("TOPIC", rows)
+		return a.Statuses("TOPIC", rows)
 	})
 }
 
@@ -155,32 +155,32 @@ func describeTopic(t *kmsg.MetadataResponseTopic) topicRow {
 	return r
 }
 
-func topicList(a *app) *cobra.Command {
+func topicList(a *App) *cobra.Command {
 	var internal bool
 	cmd := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List topics"}
 	cmd.Flags().BoolVarP(&internal, "internal", "i", false, "internal topics too")
-	return a.verb(cmd, func(ctx context.Context, _ []string) error {
+	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
 		topics, err := a.topics(ctx, nil)
 		if err != nil {
 			return err
 		}
 		rows := []topicRow{}
-		t := newTable("", "NAME", "PARTITIONS", "REPLICAS")
+		t := NewTable("", "NAME", "PARTITIONS", "REPLICAS")
 		for i := range topics {
 			r := describeTopic(&topics[i])
 			if r.Internal && !internal {
 				continue
 			}
 			rows = append(rows, r)
-			t.row(r.Name, r.Partitions, r.Replicas)
+			t.Row(r.Name, r.Partitions, r.Replicas)
 		}
-		return a.show(rows, t)
+		return a.Show(rows, t)
 	})
 }
 
 // topics asks for the metadata of names, of all topics when names is nil; sorted.
 // It never creates one.
-func (a *app) topics(ctx context.Context, names []string) ([]kmsg.MetadataResponseTopic, error) {
+func (a *App) topics(ctx context.Context, names []string) ([]kmsg.MetadataResponseTopic, error) {
 	resp, err := a.metadata(ctx, names, names == nil)
 	if err != nil {
 		return nil, err
@@ -188,7 +188,7 @@ func (a *app) topics(ctx context.Context, names []string) ([]kmsg.MetadataRespon
 	return resp.Topics, nil
 }
 
-func (a *app) metadata(ctx context.Context, names []string, all bool) (*kmsg.MetadataResponse, error) {
+func (a *App) metadata(ctx context.Context, names []string, all bool) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	if !all {
 		req.Topics = []kmsg.MetadataRequestTopic{}
@@ -198,7 +198,7 @@ func (a *app) metadata(ctx context.Context, names []string, all bool) (*kmsg.Met
 		t.Topic = kmsg.StringPtr(n)
 		req.Topics = append(req.Topics, t)
 	}
-	resp, err := ask[*kmsg.MetadataResponse](ctx, a, req)
+	resp, err := Ask[*kmsg.MetadataResponse](ctx, a, req)
 	if err != nil {
 		return nil, err
 	}
@@ -217,7 +217,7 @@ func deref(s *string) string {
 	return *s
 }
 
-func topicTrim(a *app) *cobra.Command {
+func topicTrim(a *App) *cobra.Command {
 	var partitions []int32
 	var offset int64
 	cmd := &cobra.Command{
@@ -227,7 +227,7 @@ func topicTrim(a *app) *cobra.Command {
 	cmd.Flags().Int32SliceVarP(&partitions, "partitions", "p", nil, "only these partitions")
 	cmd.Flags().Int64VarP(&offset, "offset", "o", 0, "first offset to keep; -1 deletes all there is")
 	_ = cmd.MarkFlagRequired("offset")
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		places, err := a.places(ctx, map[string][]int32{args[0]: partitions})
 		if err != nil {
 			return err
@@ -244,16 +244,16 @@ func topicTrim(a *app) *cobra.Command {
 			}
 			req.Topics = append(req.Topics, t)
 		}
-		resp, err := ask[*kmsg.DeleteRecordsResponse](ctx, a, req)
+		resp, err := Ask[*kmsg.DeleteRecordsResponse](ctx, a, req)
 		if err != nil {
 			return err
 		}
-		var rows []status
+		var rows []Status
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				rows = append(rows, coded(fmt.Sprintf("%s/%d", t.Topic, p.Partition), p.ErrorCode, nil))
+				rows = append(rows, Coded(fmt.Sprintf("%s/%d", t.Topic, p.Partition), p.ErrorCode, nil))
 			}
 		}
-		return a.statuses("PARTITION", rows)
+		return a.Statuses("PARTITION", rows)
 	})
 }

@@ -27,7 +27,7 @@ type partitionRow struct {
 	Error     string  `json:"error,omitempty"`
 }
 
-func topicDescribe(a *app) *cobra.Command {
+func topicDescribe(a *App) *cobra.Command {
 	var summary, partitions, configs, all bool
 	cmd := &cobra.Command{
 		Use:   "describe NAME...",
@@ -38,7 +38,7 @@ func topicDescribe(a *app) *cobra.Command {
 	f.BoolVarP(&partitions, "print-partitions", "p", false, "the partitions")
 	f.BoolVarP(&configs, "print-configs", "c", false, "the configs")
 	f.BoolVarP(&all, "print-all", "a", false, "everything")
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		if !summary && !partitions && !configs {
 			summary, partitions = true, true
 		}
@@ -50,7 +50,7 @@ func topicDescribe(a *app) *cobra.Command {
 			return err
 		}
 		details := []topicDetail{}
-		var tables []*table
+		var tables []*Table
 		var failed []error
 		for i := range topics {
 			d, err := a.topicDetail(ctx, &topics[i], partitions, configs)
@@ -69,14 +69,14 @@ func topicDescribe(a *app) *cobra.Command {
 				tables = append(tables, configTable("CONFIGS", d.Configs))
 			}
 		}
-		if err := a.show(details, tables...); err != nil {
+		if err := a.Show(details, tables...); err != nil {
 			return err
 		}
 		return partly(failed, len(topics))
 	})
 }
 
-func (a *app) topicDetail(ctx context.Context, t *kmsg.MetadataResponseTopic, partitions, configs bool) (
+func (a *App) topicDetail(ctx context.Context, t *kmsg.MetadataResponseTopic, partitions, configs bool) (
 	d *topicDetail, err error) {
 	if err := topicRefused(t); err != nil {
 		return nil, err
@@ -98,30 +98,30 @@ func topicRefused(t *kmsg.MetadataResponseTopic) error {
 	if t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
 		return Failed("topic %s does not exist", deref(t.Topic))
 	}
-	return refused("topic "+deref(t.Topic), t.ErrorCode, nil)
+	return Refused("topic "+deref(t.Topic), t.ErrorCode, nil)
 }
 
-func summaryTable(r topicRow) *table {
-	t := newTable("SUMMARY", "NAME", "ID", "INTERNAL", "PARTITIONS", "REPLICAS")
-	t.row(r.Name, r.ID, r.Internal, r.Partitions, r.Replicas)
+func summaryTable(r topicRow) *Table {
+	t := NewTable("SUMMARY", "NAME", "ID", "INTERNAL", "PARTITIONS", "REPLICAS")
+	t.Row(r.Name, r.ID, r.Internal, r.Partitions, r.Replicas)
 	return t
 }
 
-func partitionTable(rows []partitionRow) *table {
-	t := newTable("PARTITIONS", "PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "LOG-START-OFFSET", "HIGH-WATERMARK")
+func partitionTable(rows []partitionRow) *Table {
+	t := NewTable("PARTITIONS", "PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "LOG-START-OFFSET", "HIGH-WATERMARK")
 	for _, r := range rows {
 		high := fmt.Sprint(r.High)
 		if r.Error != "" {
 			high = r.Error
 		}
-		t.row(r.Partition, r.Leader, r.Epoch, ids(r.Replicas), ids(r.InSync), r.Start, high)
+		t.Row(r.Partition, r.Leader, r.Epoch, ids(r.Replicas), ids(r.InSync), r.Start, high)
 	}
 	return t
 }
 
 func ids(list []int32) string { return strings.ReplaceAll(fmt.Sprint(list), " ", ",") }
 
-func (a *app) partitionRows(ctx context.Context, t *kmsg.MetadataResponseTopic) ([]partitionRow, error) {
+func (a *App) partitionRows(ctx context.Context, t *kmsg.MetadataResponseTopic) ([]partitionRow, error) {
 	name := deref(t.Topic)
 	places := map[string][]int32{name: nil}
 	for _, p := range t.Partitions {
@@ -165,7 +165,7 @@ const (
 )
 
 // extents are the starts and ends of places.
-func (a *app) extents(ctx context.Context, places map[string][]int32) (start, end map[place]found, err error) {
+func (a *App) extents(ctx context.Context, places map[string][]int32) (start, end map[place]found, err error) {
 	if start, err = a.offsets(ctx, places, earliest); err == nil {
 		end, err = a.offsets(ctx, places, latest)
 	}
@@ -173,12 +173,12 @@ func (a *app) extents(ctx context.Context, places map[string][]int32) (start, en
 }
 
 // offsets asks each partition's leader for the offset at ts (or latest, earliest).
-func (a *app) offsets(ctx context.Context, places map[string][]int32, ts int64) (map[place]found, error) {
+func (a *App) offsets(ctx context.Context, places map[string][]int32, ts int64) (map[place]found, error) {
 	return a.listOffsets(ctx, places, ts, false)
 }
 
 // listOffsets is offsets, as readers of everything or of committed records see them.
-func (a *app) listOffsets(ctx context.Context, places map[string][]int32, ts int64, committed bool) (
+func (a *App) listOffsets(ctx context.Context, places map[string][]int32, ts int64, committed bool) (
 	map[place]found, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
@@ -199,7 +199,7 @@ func (a *app) listOffsets(ctx context.Context, places map[string][]int32, ts int
 	if len(req.Topics) == 0 {
 		return out, nil
 	}
-	resp, err := ask[*kmsg.ListOffsetsResponse](ctx, a, req)
+	resp, err := Ask[*kmsg.ListOffsetsResponse](ctx, a, req)
 	if err != nil {
 		return nil, err
 	}
@@ -213,7 +213,7 @@ func (a *app) listOffsets(ctx context.Context, places map[string][]int32, ts int
 
 // places fills in every partition where a topic's list is empty; unknown topics
 // and partitions are refused.
-func (a *app) places(ctx context.Context, want map[string][]int32) (map[string][]int32, error) {
+func (a *App) places(ctx context.Context, want map[string][]int32) (map[string][]int32, error) {
 	names := []string{}
 	for name := range want {
 		names = append(names, name)

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func txnCommand(a *app) *cobra.Command {
+func txnCommand(a *App) *cobra.Command {
 	return Noun("txn", "Show transactions, find what holds up readers, abort",
 		txnList(a), txnDescribe(a), txnBlocking(a), txnHanging(a), txnAbort(a))
 }
@@ -74,7 +74,7 @@ func span(d time.Duration) string {
 	return d.Truncate(time.Second).String()
 }
 
-func txnList(a *app) *cobra.Command {
+func txnList(a *App) *cobra.Command {
 	var states []string
 	var longer time.Duration
 	cmd := &cobra.Command{
@@ -83,7 +83,7 @@ func txnList(a *app) *cobra.Command {
 	}
 	cmd.Flags().StringSliceVar(&states, "states", nil, "only ids in these states (Ongoing, CompleteCommit, ...)")
 	cmd.Flags().DurationVar(&longer, "longer-than", 0, "only transactions that have been open for longer")
-	return a.verb(cmd, func(ctx context.Context, _ []string) error {
+	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
 		for i, s := range states {
 			at := slices.IndexFunc(txnStates, func(known string) bool { return strings.EqualFold(s, known) })
 			if at < 0 {
@@ -101,23 +101,23 @@ func txnList(a *app) *cobra.Command {
 				return r.Started == nil || now.Sub(time.UnixMilli(*r.Started)) <= longer
 			})
 		}
-		return a.show(rows, txnTable(rows, now))
+		return a.Show(rows, txnTable(rows, now))
 	})
 }
 
-func txnTable(rows []txnRow, now time.Time) *table {
-	t := newTable("", "TRANSACTIONAL-ID", "COORDINATOR", "PRODUCER-ID", "EPOCH", "STATE",
+func txnTable(rows []txnRow, now time.Time) *Table {
+	t := NewTable("", "TRANSACTIONAL-ID", "COORDINATOR", "PRODUCER-ID", "EPOCH", "STATE",
 		"OPEN-FOR", "ENDS", "PARTITIONS")
 	for i := range rows {
 		r := &rows[i]
-		t.row(r.ID, r.Coordinator, r.ProducerID, r.ProducerEpoch, r.State, r.age(now), r.ends(now), r.Partitions)
+		t.Row(r.ID, r.Coordinator, r.ProducerID, r.ProducerEpoch, r.State, r.age(now), r.ends(now), r.Partitions)
 	}
 	return t
 }
 
 // transactions are the transactional ids of all coordinators, or those in some states or of some producers;
 // the transaction that has been open for longest comes first.
-func (a *app) transactions(ctx context.Context, states []string, producers []int64) ([]txnRow, error) {
+func (a *App) transactions(ctx context.Context, states []string, producers []int64) ([]txnRow, error) {
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.StateFilters, req.ProducerIDFilters = states, producers
 	shards, err := a.sharded(ctx, req)
@@ -130,7 +130,7 @@ func (a *app) transactions(ctx context.Context, states []string, producers []int
 			return nil, Failed("%w", brokerFailed(s))
 		}
 		resp := s.Resp.(*kmsg.ListTransactionsResponse)
-		if err := refused(fmt.Sprintf("transactions of broker %d", s.Meta.NodeID), resp.ErrorCode, nil); err != nil {
+		if err := Refused(fmt.Sprintf("transactions of broker %d", s.Meta.NodeID), resp.ErrorCode, nil); err != nil {
 			return nil, err
 		}
 		for _, t := range resp.TransactionStates {
@@ -162,7 +162,7 @@ func (a *app) transactions(ctx context.Context, states []string, producers []int
 var errNoSuchTxn = errors.New("there is no such transactional id, or it has expired")
 
 // describeTxns asks the coordinators of transactional ids. What failed is told for each.
-func (a *app) describeTxns(ctx context.Context, ids []string) (rows []txnRow, failed []error) {
+func (a *App) describeTxns(ctx context.Context, ids []string) (rows []txnRow, failed []error) {
 	rows = []txnRow{}
 	if len(ids) == 0 {
 		return rows, nil
@@ -181,7 +181,7 @@ func (a *app) describeTxns(ctx context.Context, ids []string) (rows []txnRow, fa
 		for _, t := range s.Resp.(*kmsg.DescribeTransactionsResponse).TransactionStates {
 			if t.ErrorCode == kerr.TransactionalIDNotFound.Code {
 				failed = append(failed, Failed("transactional id %s: %w", printable(t.TransactionalID), errNoSuchTxn))
-			} else if err := refused("transactional id "+printable(t.TransactionalID), t.ErrorCode, nil); err != nil {
+			} else if err := Refused("transactional id "+printable(t.TransactionalID), t.ErrorCode, nil); err != nil {
 				failed = append(failed, err)
 			} else {
 				rows = append(rows, txnRowOf(s.Meta.NodeID, &t))
@@ -213,14 +213,14 @@ type txnDetail struct {
 	Open []openTxn `json:"partition_details"`
 }
 
-func txnDescribe(a *app) *cobra.Command {
+func txnDescribe(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "describe ID...",
 		Short: "Show transactions: since when they are open, where, and what waits for their end",
 	}
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		details := []txnDetail{}
-		var tables []*table
+		var tables []*Table
 		rows, failed := a.describeTxns(ctx, args)
 		if len(rows) == 0 && len(failed) == 1 {
 			return failed[0]
@@ -249,7 +249,7 @@ func txnDescribe(a *app) *cobra.Command {
 			}
 			details = append(details, d)
 		}
-		if err := a.show(details, tables...); err != nil {
+		if err := a.Show(details, tables...); err != nil {
 			return err
 		}
 		return partly(failed, len(args))

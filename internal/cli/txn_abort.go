@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func txnAbort(a *app) *cobra.Command {
+func txnAbort(a *App) *cobra.Command {
 	var topic string
 	var start int64
 	cmd := &cobra.Command{
@@ -26,7 +26,7 @@ func txnAbort(a *app) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&topic, "topic", "", "TOPIC:PARTITION in which a transaction hangs")
 	cmd.Flags().Int64Var(&start, "start-offset", -1, "where it starts there")
-	return a.verb(cmd, func(ctx context.Context, args []string) error {
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		switch {
 		case len(args) > 0 && (topic != "" || start >= 0):
 			return Usage("a transactional id needs no --topic and --start-offset: its coordinator knows the partitions")
@@ -51,10 +51,10 @@ func txnAbort(a *app) *cobra.Command {
 	})
 }
 
-func (a *app) abortIDs(ctx context.Context, ids []string) error {
+func (a *App) abortIDs(ctx context.Context, ids []string) error {
 	rows, failed := a.describeTxns(ctx, ids)
-	done := newTable("", "TRANSACTIONAL-ID", "STATUS")
-	statuses := []status{}
+	done := NewTable("", "TRANSACTIONAL-ID", "STATUS")
+	statuses := []Status{}
 	for i := range rows {
 		r := &rows[i]
 		err := a.fence(ctx, r)
@@ -62,14 +62,14 @@ func (a *app) abortIDs(ctx context.Context, ids []string) error {
 			failed = append(failed, err)
 			continue
 		}
-		done.row(r.ID, ok)
-		statuses = append(statuses, status{Name: r.ID, Status: ok})
+		done.Row(r.ID, ok)
+		statuses = append(statuses, Status{Name: r.ID, Status: ok})
 	}
-	var tables []*table
+	var tables []*Table
 	if len(done.rows) > 0 {
 		tables = append(tables, done)
 	}
-	if err := a.show(statuses, tables...); err != nil {
+	if err := a.Show(statuses, tables...); err != nil {
 		return err
 	}
 	return partly(failed, len(ids))
@@ -80,7 +80,7 @@ const fencePause = 50 * time.Millisecond
 
 // fence asks for a new epoch of the transactional id, as its next producer would: the open transaction is aborted,
 // and who had the epoch before is shut out.
-func (a *app) fence(ctx context.Context, r *txnRow) error {
+func (a *App) fence(ctx context.Context, r *txnRow) error {
 	name := "transactional id " + printable(r.ID)
 	if !r.open() {
 		return Failed("%s has no open transaction: it is %s", name, r.State)
@@ -89,12 +89,12 @@ func (a *app) fence(ctx context.Context, r *txnRow) error {
 	req.TransactionalID, req.TransactionTimeoutMillis = &r.ID, r.TimeoutMillis
 	for {
 		if r.State == ongoing {
-			resp, err := ask[*kmsg.InitProducerIDResponse](ctx, a, req)
+			resp, err := Ask[*kmsg.InitProducerIDResponse](ctx, a, req)
 			if err != nil {
 				return err
 			}
 			if resp.ErrorCode != kerr.ConcurrentTransactions.Code {
-				return refused(name, resp.ErrorCode, nil)
+				return Refused(name, resp.ErrorCode, nil)
 			}
 		}
 		// The abort has begun, or something else was on its way. Whoever has the id by now, a producer that was
@@ -118,7 +118,7 @@ func (a *app) fence(ctx context.Context, r *txnRow) error {
 }
 
 // abortHanging writes the marker that no coordinator will write.
-func (a *app) abortHanging(ctx context.Context, at place, start int64) error {
+func (a *App) abortHanging(ctx context.Context, at place, start int64) error {
 	name := fmt.Sprintf("%s/%d", at.topic, at.partition)
 	o, err := a.hangingAt(ctx, at, start)
 	if err != nil {
@@ -138,23 +138,23 @@ func (a *app) abortHanging(ctx context.Context, at place, start int64) error {
 	m.Topics = []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: at.topic, Partitions: []int32{at.partition}}}
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	req.Markers = append(req.Markers, m)
-	resp, err := ask[*kmsg.WriteTxnMarkersResponse](ctx, a, req)
+	resp, err := Ask[*kmsg.WriteTxnMarkersResponse](ctx, a, req)
 	if err != nil {
 		return err
 	}
-	var rows []status
+	var rows []Status
 	for _, m := range resp.Markers {
 		for _, t := range m.Topics {
 			for _, p := range t.Partitions {
-				rows = append(rows, coded(fmt.Sprintf("%s/%d", t.Topic, p.Partition), p.ErrorCode, nil))
+				rows = append(rows, Coded(fmt.Sprintf("%s/%d", t.Topic, p.Partition), p.ErrorCode, nil))
 			}
 		}
 	}
-	return a.statuses("PARTITION", rows)
+	return a.Statuses("PARTITION", rows)
 }
 
 // hangingAt finds the transaction that starts at an offset, and refuses one that has a coordinator.
-func (a *app) hangingAt(ctx context.Context, at place, start int64) (*openTxn, error) {
+func (a *App) hangingAt(ctx context.Context, at place, start int64) (*openTxn, error) {
 	name := fmt.Sprintf("%s/%d", at.topic, at.partition)
 	rows, err := a.blocking(ctx, []string{fmt.Sprintf("%s:%d", at.topic, at.partition)})
 	if err != nil {

@@ -42,8 +42,8 @@ func (o *openTxn) idle(now time.Time) time.Duration { return now.Sub(time.UnixMi
 // never is when a transaction ends that no coordinator has.
 const never = "never"
 
-func openTable(rows []openTxn, now time.Time) *table {
-	t := newTable("", "TOPIC", "PARTITION", "START-OFFSET", "HIGH-WATERMARK", "HELD-UP", "PRODUCER-ID",
+func openTable(rows []openTxn, now time.Time) *Table {
+	t := NewTable("", "TOPIC", "PARTITION", "START-OFFSET", "HIGH-WATERMARK", "HELD-UP", "PRODUCER-ID",
 		"TRANSACTIONAL-ID", "OPEN-FOR", "IDLE-FOR", "ENDS")
 	hangs, waits := false, false
 	for i := range rows {
@@ -53,7 +53,7 @@ func openTable(rows []openTxn, now time.Time) *table {
 			id, age, ends = o.txn.ID, o.txn.age(now), o.txn.ends(now)
 		}
 		hangs, waits = hangs || o.txn == nil, waits || o.txn != nil && o.txn.State == ongoing
-		t.row(o.Topic, o.Partition, o.Start, o.High, o.Behind, o.ProducerID, id, age, span(o.idle(now)), ends)
+		t.Row(o.Topic, o.Partition, o.Start, o.High, o.Behind, o.ProducerID, id, age, span(o.idle(now)), ends)
 	}
 	if waits {
 		t.notes = append(t.notes, "Readers of committed records wait until the producer ends the transaction, at most "+
@@ -66,7 +66,7 @@ func openTable(rows []openTxn, now time.Time) *table {
 	return t
 }
 
-func txnBlocking(a *app) *cobra.Command {
+func txnBlocking(a *App) *cobra.Command {
 	var topics []string
 	cmd := &cobra.Command{
 		Use:   "blocking",
@@ -76,12 +76,12 @@ func txnBlocking(a *app) *cobra.Command {
 			"records are held up.",
 	}
 	topicFlag(cmd, &topics)
-	return a.verb(cmd, func(ctx context.Context, _ []string) error {
+	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
 		rows, err := a.blocking(ctx, topics)
 		if err != nil {
 			return err
 		}
-		return a.show(rows, openTable(rows, time.Now()))
+		return a.Show(rows, openTable(rows, time.Now()))
 	})
 }
 
@@ -89,7 +89,7 @@ func topicFlag(cmd *cobra.Command, topics *[]string) {
 	cmd.Flags().StringArrayVar(topics, "topic", nil, "TOPIC or TOPIC:PARTITION,... (repeatable; default: all)")
 }
 
-func txnHanging(a *app) *cobra.Command {
+func txnHanging(a *App) *cobra.Command {
 	var topics []string
 	var idle time.Duration
 	cmd := &cobra.Command{
@@ -100,7 +100,7 @@ func txnHanging(a *app) *cobra.Command {
 	topicFlag(cmd, &topics)
 	cmd.Flags().DurationVar(&idle, "idle", -1,
 		"only those idle for longer (default transaction.max.timeout.ms and 5 minutes)")
-	return a.verb(cmd, func(ctx context.Context, _ []string) error {
+	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
 		rows, err := a.blocking(ctx, topics)
 		if err != nil {
 			return err
@@ -110,7 +110,7 @@ func txnHanging(a *app) *cobra.Command {
 		}
 		now := time.Now()
 		rows = slices.DeleteFunc(rows, func(o openTxn) bool { return o.txn != nil || o.idle(now) <= idle })
-		return a.show(rows, openTable(rows, now))
+		return a.Show(rows, openTable(rows, now))
 	})
 }
 
@@ -121,7 +121,7 @@ const (
 )
 
 // longestTxn is how long a transaction may be open.
-func (a *app) longestTxn(ctx context.Context) time.Duration {
+func (a *App) longestTxn(ctx context.Context) time.Duration {
 	m, err := a.metadata(ctx, nil, false)
 	if err != nil || len(m.Brokers) == 0 {
 		return usualLongest
@@ -139,7 +139,7 @@ func (a *app) longestTxn(ctx context.Context) time.Duration {
 }
 
 // blocking are the transactions open in the partitions that were asked for, with what their coordinators know.
-func (a *app) blocking(ctx context.Context, topics []string) ([]openTxn, error) {
+func (a *App) blocking(ctx context.Context, topics []string) ([]openTxn, error) {
 	places, err := parsePlaces(topics)
 	if err == nil && len(places) > 0 {
 		places, err = a.places(ctx, places)
@@ -156,7 +156,7 @@ func (a *app) blocking(ctx context.Context, topics []string) ([]openTxn, error) 
 	return rows, a.attribute(ctx, rows)
 }
 
-func (a *app) everyPlace(ctx context.Context) (map[string][]int32, error) {
+func (a *App) everyPlace(ctx context.Context) (map[string][]int32, error) {
 	topics, err := a.topics(ctx, nil)
 	if err != nil {
 		return nil, err
@@ -173,7 +173,7 @@ func (a *app) everyPlace(ctx context.Context) (map[string][]int32, error) {
 // attribute finds the transactional ids of open transactions. One that its coordinator does not have open in
 // this partition is none's: coordinators note partitions before the first batch, and forget them after the
 // marker.
-func (a *app) attribute(ctx context.Context, rows []openTxn) error {
+func (a *App) attribute(ctx context.Context, rows []openTxn) error {
 	var producers []int64
 	for i := range rows {
 		if !slices.Contains(producers, rows[i].ProducerID) {
@@ -196,7 +196,7 @@ func (a *app) attribute(ctx context.Context, rows []openTxn) error {
 }
 
 // openTxns are the transactions that are open in some of these partitions, the one that holds up most first.
-func (a *app) openTxns(ctx context.Context, places map[string][]int32) ([]openTxn, error) {
+func (a *App) openTxns(ctx context.Context, places map[string][]int32) ([]openTxn, error) {
 	high, err := a.offsets(ctx, places, latest)
 	if err != nil {
 		return nil, err
@@ -219,14 +219,14 @@ func (a *app) openTxns(ctx context.Context, places map[string][]int32) ([]openTx
 	for topic, parts := range waiting {
 		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: parts})
 	}
-	resp, err := ask[*kmsg.DescribeProducersResponse](ctx, a, req)
+	resp, err := Ask[*kmsg.DescribeProducersResponse](ctx, a, req)
 	if err != nil {
 		return nil, err
 	}
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			err := refused(fmt.Sprintf("producers of %s/%d", t.Topic, p.Partition), p.ErrorCode, p.ErrorMessage)
+			err := Refused(fmt.Sprintf("producers of %s/%d", t.Topic, p.Partition), p.ErrorCode, p.ErrorMessage)
 			if err != nil {
 				return nil, err
 			}

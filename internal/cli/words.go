@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -12,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"millrace/internal/profile"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -46,14 +49,13 @@ func why(err error) string {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "connection refused"
 	case errors.As(err, &closed), errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
-		return "it closes the connection without an answer. It may want TLS or SASL, which this command does " +
-			"not speak, or be the port of a controller"
+		return "it closes the connection without an answer"
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return "no answer in time"
 	case errors.As(err, &op) && op.Err != nil:
 		return strings.TrimPrefix(op.Err.Error(), "connect: ")
 	case errors.As(err, &kafka):
-		return strings.TrimSuffix(kafka.Description, ".") + " (" + kafka.Message + ")"
+		return cmp.Or(denied[kafka.Code], strings.TrimSuffix(kafka.Description, ".")) + " (" + kafka.Message + ")"
 	case strings.Contains(err.Error(), "invalid record partitioning choice"):
 		return "the topic has no partition of this number"
 	case strings.HasSuffix(err.Error(), "unknown broker"):
@@ -65,7 +67,7 @@ func why(err error) string {
 // strangers are what other programs begin to say to a request of Kafka's protocol.
 var strangers = map[string]string{
 	"HTTP": "an HTTP server answers there", "<htm": "an HTTP server answers there",
-	"SSH-": "an SSH server answers there", "\x15\x03": "it wants TLS, which this command does not speak",
+	"SSH-": "an SSH server answers there", "\x15\x03": "it wants TLS: give --tls",
 }
 
 // diagnose finds out what listens at an address that gave no good answer; "" when it cannot say
@@ -96,10 +98,14 @@ func diagnose(addr string) string {
 }
 
 // unreachable says in plain words why no broker answered.
-func unreachable(brokers []string, err error) error {
-	reason := why(err)
+func unreachable(p *profile.Profile, err error) error {
+	brokers := p.Brokers
+	if words := p.Refusal(err); words != "" {
+		return Failed("the broker at %s: %s", strings.Join(brokers, ", "), printable(words))
+	}
+	reason := cmp.Or(p.HangUp(err), why(err))
 	for _, b := range brokers {
-		if errors.Is(err, syscall.ECONNREFUSED) {
+		if errors.Is(err, syscall.ECONNREFUSED) || p.Encrypted() {
 			break
 		}
 		if words := diagnose(withPort(b)); words != "" {

@@ -178,7 +178,7 @@ func (s *session) open() {
 	tree, err := filepath.Abs(root)
 	s.must(nil, err)
 	s.env = append(os.Environ(), "PATH="+path, "PAGE_ROOT="+tree, "PAGE_BIN="+bin, "PAGE_BROKER="+p.Addr, "PAGE_ADMIN="+p.Admin,
-		"MILLRACE_BROKERS="+p.Addr, fmt.Sprint("PAGE_PID=", p.Pid()), fmt.Sprint("PAGE_STUB=", process.FreePort()))
+		"XDG_CONFIG_HOME="+s.dir, "MILLRACE_BROKERS="+p.Addr, fmt.Sprint("PAGE_PID=", p.Pid()), fmt.Sprint("PAGE_STUB=", process.FreePort()))
 	if s.given {
 		text, err := os.ReadFile("given.sh")
 		s.must(nil, err)
