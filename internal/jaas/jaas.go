@@ -24,7 +24,8 @@ var ErrSyntax = errors.New(`want one login module, as in: CLASS required NAME="V
 
 // Tokens are those of java.io.StreamTokenizer, by which Kafka reads it.
 var (
-	token  = regexp.MustCompile(`^(?s:\s+|//[^\n]*|/\*.*?\*/|([=;]|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|[^\s=;"'/]+))`)
+	token = regexp.MustCompile(`^(?s:\s+|//[^\n]*|/\*.*?\*/|` +
+		`([=;]|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|[^\s=;"'/]+))`)
 	escape = regexp.MustCompile(`(?s)\\([0-3][0-7]{2}|[0-7]{1,2}|.)`)
 	flags  = []string{"required", "requisite", "sufficient", "optional"}
 )

@@ -65,7 +65,7 @@ var layers = []layer{
 		path: "cmd",
 		project: []string{
 			"engine", "loadgen", "bench", "raftmeta", "segment", "netio", "protocol", "internal/cli", "internal/admin",
-			"internal/kafkadir", "internal/profile",
+			"internal/kafkadir", "internal/profile", "internal/jaas", "internal/oauth",
 		},
 		external: []string{"github.com/spf13/cobra", xsys},
 	},
@@ -87,6 +87,7 @@ var layers = []layer{
 	{path: "internal/framed"},
 	{path: "internal/secret"},
 	{path: "internal/parallel"},
+	{path: "internal/oauth", external: []string{"github.com/go-jose/go-jose"}},
 	{path: "internal/deps", external: []string{"*"}},
 	{
 		path: "internal/profile", project: []string{"raftmeta/configdef", "internal/jaas", "internal/tlsio/keystore"},
