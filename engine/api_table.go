@@ -46,7 +46,7 @@ var (
 var (
 	overlaps = conn.Rule{Served: true, Overlaps: true}
 	alone    = conn.Rule{Served: true, Copied: true}
-	early    = conn.Rule{Served: true, Copied: true, Early: true}
+	early    = conn.Rule{Served: true, Early: true} // small, or answered at once
 	// Clients that commit without waiting would get one commit for each flush.
 	pipelined = conn.Rule{Served: true, Copied: true, Pipelined: true}
 	// What waits for other clients takes no part of what copies may have: they would wait for each
@@ -65,7 +65,7 @@ func init() {
 		protocol.Produce: {(*Core).produce, overlaps, []need{writeTopic}},
 		protocol.Fetch:   {(*Core).fetch, overlaps, []need{readTopic}},
 
-		protocol.ApiVersions:             {by((*admin.Cluster).ApiVersions), early, nil},
+		protocol.ApiVersions:             {(*Core).apiVersions, early, nil},
 		protocol.Metadata:                {by((*admin.Cluster).Metadata), alone, []need{describeTopic}},
 		protocol.ListOffsets:             {by((*admin.Cluster).ListOffsets), alone, []need{describeTopic}},
 		protocol.CreateTopics:            {by((*admin.Cluster).CreateTopics), alone, []need{createTopic}},
@@ -117,6 +117,17 @@ func init() {
 		protocol.DeleteShareGroupOffsets: {cold((*Core).deleteShareOffsets), alone, []need{deleteGroup, readTopic}},
 		protocol.StreamsGroupHeartbeat:   {cold((*Core).streamsHeartbeat), alone, []need{readGroup, describeTopic}},
 		protocol.StreamsGroupDescribe:    {cold((*Core).streamsDescribe), alone, []need{describeGroup, describeTopic}},
+	}
+}
+
+// Those of logins and users.
+func init() {
+	apis[protocol.SaslHandshake] = api{(*Core).saslHandshake, early, nil}
+	apis[protocol.SaslAuthenticate] = api{(*Core).saslAuthenticate, early, nil}
+	apis[protocol.DescribeUserScramCredentials] = api{by((*admin.Cluster).DescribeUsers), alone, nil}
+	apis[protocol.AlterUserScramCredentials] = api{by((*admin.Cluster).AlterUsers), alone, nil}
+	for key := protocol.CreateDelegationToken; key <= protocol.DescribeDelegationToken; key++ {
+		apis[key] = api{by((*admin.Cluster).DelegationTokens), alone, nil}
 	}
 }
 

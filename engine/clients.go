@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"time"
+
 	"millrace/engine/admin"
 	"millrace/engine/conn"
 	"millrace/internal/clock"
@@ -17,8 +19,9 @@ func (c *Core) newConns() *conn.Set {
 		Pool: c.pool, Stats: &c.stats, Ops: &c.ops, Rules: &rules,
 		RequestMax: int64(c.cfg.RequestMaxBytes), IdleMillis: c.cfg.IdleMillis,
 		StallMillis: c.cfg.StallMillis, MemoryBytes: c.cfg.MemoryBytes,
-		Yield: func(n int) bool { return c.shard != nil && c.shard.Yield(n) },
-		Short: c.memoryShort,
+		LoginTimeout: time.Duration(c.cfg.LoginMillis) * time.Millisecond,
+		Yield:        func(n int) bool { return c.shard != nil && c.shard.Yield(n) },
+		Short:        c.memoryShort,
 		Gone: func(host string) {
 			c.changed.conns--
 			c.call(0, func(c *Core) { c.net.CountOut(host) })
@@ -64,6 +67,7 @@ func (c *Core) limitConns() {
 	if room := c.cfg.ConnectionRoom; room > 0 {
 		l.Max = min(l.Max, room)
 	}
+	l.Guests = c.guestsMax(l.Max)
 	if each, _ := c.configs.Value(img, "max.connections.per.ip.overrides"); each != "" {
 		l.Of, _ = configdef.ParseOverrides(each)
 	}
@@ -77,6 +81,7 @@ func (c *Core) accepted(d *netio.Completion) {
 	if n == nil {
 		return
 	}
+	n.Unknown = c.guarded[n.Listener]
 	c.changed.conns++
 	c.outside(func() any {
 		n.Local, n.Host = c.addrs(n.Fd)
@@ -104,9 +109,9 @@ func (c *Core) serve(cn *conn.Conn) {
 	for f := c.net.TakeFrame(cn); f != nil; f = c.net.TakeFrame(cn) {
 		apis[f.Key].serve(c, f)
 	}
-	if c.net.Read(cn, c.produces.held() || c.transforms.full(c)) {
+	if c.net.Read(cn, c.produces.held() || c.transforms.full(c)) || cn.Expired() {
 		// The client sends no more. A fetch does not wait for more either, since most such
-		// clients are gone.
+		// clients are gone. Nor may it bring what is written after the end of its session.
 		for _, rq := range cn.Requests() {
 			if t, ok := rq.Task.(*fetchTask); ok && !rq.Ready {
 				c.reads.expired(c, &t.readPlan)
@@ -146,8 +151,11 @@ func (c *Core) hangUpIdle(all bool) {
 }
 
 // onlyParked says whether a connection waits for nothing but time or other clients: long
-// polls, and members of a group that is not complete.
+// polls, members of a group that is not complete, and who has not logged in.
 func onlyParked(cn *conn.Conn) bool {
+	if cn.Session().Principal == "" {
+		return true
+	}
 	for key, rq := range cn.Requests() {
 		t, _ := rq.Task.(*fetchTask)
 		waits := key == protocol.JoinGroup || key == protocol.SyncGroup || t != nil && t.state == planParked

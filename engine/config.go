@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/engine/sasl"
 	"millrace/internal/arena"
 	"millrace/internal/clock"
 	"millrace/internal/vfs"
@@ -23,6 +24,8 @@ type Listener struct {
 	Port     int32  // advertised; 0 is the bound port
 	Loopback bool   // bound to loopback only
 	Protocol string // PLAINTEXT (or ""), SSL, SASL_PLAINTEXT or SASL_SSL
+
+	SASL *sasl.Listener // where it Authenticates
 }
 
 // Encrypted says whether its clients speak TLS.
@@ -76,6 +79,10 @@ type Config struct {
 	OffsetsSegmentBytes int64 // offsets.topic.segment.bytes
 	Groups              GroupConfig
 	Cluster             ClusterConfig
+
+	MaxUnauthenticated int                   // max.connections.unauthenticated
+	LoginMillis        int64                 // connections.max.unauthenticated.ms
+	Bootstrap          []raftmeta.Credential // of bootstrap.user
 
 	Log      *slog.Logger
 	LogLevel *slog.LevelVar // of Log
@@ -148,6 +155,8 @@ func Defaults() Config {
 		MaxConnectionsPerIP: 1_000,
 		IdleMillis:          600_000,
 		StallMillis:         30_000,
+		MaxUnauthenticated:  1_000,
+		LoginMillis:         10_000,
 		AutoCreate:          true,
 		NumPartitions:       1,
 		DeleteTopicEnable:   true,

@@ -7,6 +7,7 @@ import (
 	"millrace/engine/peer"
 	"millrace/engine/replica"
 	"millrace/engine/request"
+	"millrace/engine/sasl"
 	"millrace/internal/admin/status"
 	"millrace/internal/arena"
 	"millrace/internal/clock"
@@ -35,6 +36,9 @@ type Core struct {
 	groups     groupCoordinator // coordinators
 	txns       txnCoordinator
 	shares     shareTable // share groups
+
+	logins  *sasl.Server
+	guarded []bool // by listener: its connections begin without a principal
 
 	member   membership
 	peers    *peer.Set // links to other brokers
@@ -93,6 +97,7 @@ func newCore(p parts) *Core {
 	c.admin = c.newAdmin(p.bound)
 	c.topics.init(p.placed, p.opened)
 	c.initReplicas()
+	c.initLogins(p.bound)
 	c.produces.init()
 	c.fetches.init(c)
 	c.groups.init(c)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -200,6 +201,7 @@ func TestEveryStaticNameActs(t *testing.T) {
 			_, atStart := runs[name]
 			acts := inForce(c) != was || atStart || holdsAnyway[name] != "" || startOnly[name] || limitsGroups(name) ||
 				strings.Contains(source, `(img, "`+name+`")`) || // asked for where it is needed
+				slices.Contains(ofLogins, strings.TrimPrefix(name, "sasl.oauthbearer.")) ||
 				strings.Contains(source, `setting("`+name+`")`) || strings.Contains(source, `millis("`+name+`")`) ||
 				strings.HasPrefix(name, "group.share.") &&
 					strings.Contains(source, `("`+strings.TrimPrefix(name, "group.")+`")`) ||
@@ -218,6 +220,12 @@ var startOnly = map[string]bool{
 	"auto.leader.rebalance.enable": true, "leader.imbalance.check.interval.seconds": true,
 	"broker.rack": true, "advertised.listeners": true,
 	"listener.security.protocol.map": true, "controller.listener.names": true}
+
+// ofLogins reach the engine as Listener.SASL.
+var ofLogins = strings.Fields(`sasl.enabled.mechanisms sasl.jaas.config sasl.server.callback.handler.class
+	sasl.server.max.receive.size connections.max.reauth.ms connection.failed.authentication.delay.ms
+	jwks.endpoint.url jwks.endpoint.refresh.ms jwks.endpoint.retry.backoff.ms jwks.endpoint.retry.backoff.max.ms
+	expected.audience expected.issuer clock.skew.seconds sub.claim.name jwt.validator.class`)
 
 func engineSource(t *testing.T) string {
 	t.Helper()

@@ -34,7 +34,7 @@ func NewSimBroker(cfg Config, open OpenQuorum, s SimHooks) (*SimBroker, error) {
 		ready: make(chan struct{}), jobs: newJobPool(0),
 	}
 	steps := []func() error{
-		b.openDir, func() error { return b.openQuorum(open) }, b.openStorage, b.register, b.purge,
+		b.openDir, func() error { return b.openQuorum(open) }, b.openStorage, b.register, b.bootstrap, b.purge,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {

@@ -158,6 +158,7 @@ func (c *Core) figures() status.Core {
 	s.APIs = slices.Clone(s.APIs)
 	net := c.net.Figures()
 	s.Connections, s.PausedReads = net.Live, net.Waiting
+	s.Logins.Unauthenticated = net.Guests
 	s.ParkedFetches = c.reads.parked
 	s.PinnedBytes = int64(c.reads.pinned)
 	s.ArenaBytes, s.ArenaLimit = c.pool.Held(), c.pool.Budget()

@@ -155,6 +155,7 @@ func (c *Core) install(img *raftmeta.Image) {
 	if t.due = nil; d.Brokers && c.others != nil {
 		c.followBrokers(before)
 	}
+	c.logins.Install(img.Credentials())
 	c.replicas.Moved()
 	c.groups.install(c)
 	c.txns.install(c)

@@ -12,6 +12,7 @@ import (
 // Limits are how many connections there may be. They may change while the broker runs; those
 // that are there stay.
 type Limits struct {
+	Guests     int // of one core: connections that have not authenticated
 	Max, PerIP int
 	Of         map[netip.Addr]int // max.connections.per.ip.overrides
 }
@@ -67,6 +68,7 @@ func (s *Set) accept(listener int32) {
 type Newcomer struct {
 	Fd, Listener int32
 	Local, Host  string // the address that it connected to, and its own, without port
+	Unknown      bool   // it has no principal until Set.Authenticated
 }
 
 // Accepted takes a new socket from a listener of this core; nil: it had an error instead. Whoever

@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"millrace/internal/clock"
+	"millrace/internal/heap"
 	"millrace/netio"
 	"millrace/protocol"
 )
@@ -23,6 +24,7 @@ type Conn struct {
 	slot, gen uint32
 	fd        int32
 	phase     phase
+	gate      Gate
 	paused    Pause
 	ready     bool // in Set.ready
 	unsent    bool // in Set.unsent
@@ -39,6 +41,14 @@ type Conn struct {
 	Failures  uint64 // those that the last Fetch was told of
 	ToldReset bool   // it has set offsets from outside a group, and the log says so
 	Left      any    // Set.Released has it when the connection is over
+
+	// Of its login.
+	Login    any   // the state of engine/sasl, while it is open
+	frameMax int32 // behind a gate
+	deadline heap.Slot
+	guest    guest
+
+	partial partialFrame
 }
 
 func (cn *Conn) open() bool { return cn.phase == phaseOpen || cn.phase == phaseEnded }
@@ -118,6 +128,9 @@ func (s *Set) Adopt(n *Newcomer) {
 		in:      input{size: inputMin, piece: waitAllFrom},
 		due:     responses{ring: ring}, out: output{pieces: pieces},
 	}
+	if n.Unknown {
+		s.welcome(cn)
+	}
 	s.core.Stats.Accepted++
 	s.serveSoon(cn)
 	s.armIdleCheck()
@@ -131,6 +144,9 @@ func (s *Set) HangUp(cn *Conn) {
 	}
 	cn.phase = phaseClosing
 	s.large.end(s, cn)
+	s.guests.remove(cn)
+	s.deadlines.Remove(&cn.deadline)
+	cn.Login = nil
 	if cn.in.op != opNone || cn.out.busy() {
 		s.cut(cn)
 	}

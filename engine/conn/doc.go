@@ -18,4 +18,6 @@
 //	I4  Memory that an operation names is held until that has ended.
 //	I5  Receive buffers and responses have parts of the core's memory that they cannot exceed, and
 //	    none can keep the others from finishing (memory.go, large.go).
+//	I6  Until it has a principal, a connection takes a bounded time, and nothing of the others' receive
+//	    buffers (guest.go); only the requests of a login are decoded (login.go).
 package conn

@@ -36,6 +36,9 @@ func (s *Set) TakeFrame(cn *Conn) *Frame {
 	if !cn.open() || s.stopping || cn.paused&pausedServing != 0 {
 		return nil
 	}
+	if cn.gate != gateOpen {
+		return s.takeGated(cn)
+	}
 	b := in.bytes()
 	if len(b) < 4 {
 		in.need = 0

@@ -44,6 +44,26 @@ func (s *Set) checkIdle() (busy bool) {
 	return busy
 }
 
+// partialFrame is a small frame of which idle checks have seen a part.
+type partialFrame struct {
+	seq   uint32        // of its response
+	since clock.Instant // 0: there is none
+}
+
+// dawdles says whether a small frame has been waited for too long. A byte now and then would else keep a receive
+// buffer for ever.
+func (s *Set) dawdles(cn *Conn) bool {
+	switch p := &cn.partial; {
+	case cn.in.wr == cn.in.rd || cn.large.listed || cn.paused != 0 || s.core.StallMillis <= 0:
+		p.since = 0
+	case p.since == 0 || p.seq != cn.due.tail:
+		*p = partialFrame{cn.due.tail, s.now}
+	default:
+		return s.now.Sub(p.since).Milliseconds() >= s.core.StallMillis
+	}
+	return false
+}
+
 func (s *Set) checkConn(cn *Conn, span clock.Instant, short bool) (busy bool) {
 	in, out := &cn.in, &cn.out
 	if cn.paused&pausedByUs != 0 {
@@ -54,6 +74,11 @@ func (s *Set) checkConn(cn *Conn, span clock.Instant, short bool) (busy bool) {
 		if s.pace(cn, span, short || s.large.short); !cn.open() {
 			return true
 		}
+	}
+	if s.dawdles(cn) {
+		s.dismiss(cn, "a request was begun and not finished",
+			"received", in.wr-in.rd, "limit", s.core.StallMillis, "setting", "request.stall.ms")
+		return true
 	}
 	age := s.now - cn.lastUsed
 	if s.core.IdleMillis > 0 && age >= clock.Instant(s.core.IdleMillis)*1_000_000 && (cn.Idle() || out.busy()) {

@@ -233,6 +233,9 @@ func (s *Set) dropInput(cn *Conn) {
 	if in := &cn.in; in.buf != nil {
 		s.Release(in.buf)
 		in.buf, in.rd, in.wr = nil, 0, 0
+		if cn.guest.In() {
+			s.guests.hold(cn, 0)
+		}
 	}
 }
 

@@ -91,6 +91,9 @@ func (s *Set) roomFor(cn *Conn, have int) int {
 // takeInput is a receive buffer of n bytes, or at least one that is larger than have; nil when
 // those of its kind have taken their part.
 func (s *Set) takeInput(cn *Conn, n, have int) *arena.Buf {
+	if cn.guest.In() {
+		return s.guestInput(cn, have)
+	}
 	size := int64(arena.SizeFor(n))
 	if cn.large.listed && have >= inputMin || n > smallFrame {
 		instead := int64(0)
@@ -147,7 +150,7 @@ func (s *Set) Release(b *arena.Buf) {
 		if b.Mark == markLarge {
 			s.large.held -= int64(len(b.Mem))
 			s.large.freed = true
-		} else {
+		} else if b.Mark != markGuest {
 			s.received -= int64(len(b.Mem))
 		}
 	}

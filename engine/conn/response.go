@@ -133,7 +133,7 @@ func (s *Set) done(cn *Conn, r *response, state responseState) {
 // look has the connection's next frames served in this turn, if there may be some, and has it
 // read on.
 func (s *Set) look(cn *Conn) {
-	if cn.in.wr > cn.in.rd || cn.in.op == opNone {
+	if cn.in.wr > cn.in.rd || cn.in.op == opNone || cn.gate == gateClosing {
 		s.serveSoon(cn)
 	}
 }

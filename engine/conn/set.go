@@ -1,9 +1,12 @@
 package conn
 
 import (
+	"time"
+
 	"millrace/internal/admin/status"
 	"millrace/internal/arena"
 	"millrace/internal/clock"
+	"millrace/internal/heap"
 	"millrace/internal/queue"
 	"millrace/netio"
 	"millrace/protocol"
@@ -32,6 +35,8 @@ type Core struct {
 	StallMillis int64 // request.stall.ms
 	MemoryBytes int64 // memory.bytes, for the log
 
+	LoginTimeout time.Duration // connections.max.unauthenticated.ms
+
 	Yield func(n int) bool // has storage give up memory that it only keeps for readers
 	Short func() bool      // memory is short on some core
 	Gone  func(host string)
@@ -49,6 +54,9 @@ type Set struct {
 	free  []uint32
 	live  int
 	idle  idleCheck
+
+	guests    guests
+	deadlines heap.Heap[*Conn] // of logins and of sessions
 
 	ready    queue.Queue[*Conn] // may be served again
 	waiting  []*Conn            // want to read, but memory or storage is short
@@ -70,7 +78,11 @@ type Set struct {
 func New(c Core) *Set { return &Set{core: c, admission: admission{byHost: make(map[string]int)}} }
 
 // Begin starts a turn.
-func (s *Set) Begin(now clock.Instant) { s.now = now }
+func (s *Set) Begin(now clock.Instant) {
+	if s.now = now; s.deadlines.Len() > 0 {
+		s.watchLogins()
+	}
+}
 
 // Resume begins the part of a turn in which connections go on that were held up: those that
 // waited for memory or storage, when it is time to look at them, and large frames. Next is
@@ -115,7 +127,7 @@ func (s *Set) Wakes() clock.Instant {
 	if len(s.waiting) > 0 {
 		next = min(next, s.retry)
 	}
-	return next
+	return min(next, s.deadlines.Next())
 }
 
 // Released are the tasks of responses that are out, or whose clients are gone. The list is
@@ -132,13 +144,15 @@ type Figures struct {
 	Received, Responses int64 // bytes of small receive buffers, and of responses
 	Large, LargeWaiting int   // connections in the middle of a large frame; those of them that wait
 	LargeBytes          int64 // of their buffers
+	Guests              int   // connections that have not authenticated
+	GuestBytes          int64 // of their buffers
 }
 
 // Figures counts.
 func (s *Set) Figures() Figures {
 	f := Figures{
 		Live: s.live, Waiting: len(s.waiting), Received: s.received, Responses: s.responses,
-		LargeWaiting: s.large.waiting, LargeBytes: s.large.held,
+		LargeWaiting: s.large.waiting, LargeBytes: s.large.held, Guests: s.guests.count, GuestBytes: s.guests.bytes,
 	}
 	for cn := s.large.first; cn != nil; cn = cn.large.next {
 		f.Large++

@@ -262,7 +262,7 @@ func (w *world) check() {
 		}
 		live++
 		in, due := &cn.in, &cn.due
-		if in.buf != nil && in.buf.Mark != markLarge {
+		if in.buf != nil && in.buf.Mark == 0 {
 			received += int64(len(in.buf.Mem))
 		}
 		if cn.paused&PauseLarge != 0 {

@@ -86,6 +86,8 @@ func (rq *Request) tellChanges(resp kmsg.Response) {
 		rq.tellReplaced(rq.Message.(*kmsg.AlterConfigsRequest), resp)
 	case *kmsg.IncrementalAlterConfigsResponse:
 		rq.tellAltered(rq.Message.(*kmsg.IncrementalAlterConfigsRequest), resp)
+	case *kmsg.AlterUserSCRAMCredentialsResponse:
+		rq.tellUsers(resp)
 	case *kmsg.DeleteRecordsResponse:
 		rq.tellTrimmed(resp)
 	case *kmsg.DeleteGroupsResponse:

@@ -186,6 +186,7 @@ func (e *emitter) core(c *status.Core, id string) {
 	count("connections_accepted_total", "Connections accepted.", c.Accepted)
 	count("connections_refused_total", "Connections closed at once, for a limit.", c.Refused)
 	count("bad_frames_total", "Connections closed for bytes that are no request.", c.BadFrames)
+	e.logins(&c.Logins, id)
 	now("connections_paused", "Connections not read at present, for back-pressure.", int64(c.PausedReads))
 	now("fetches_parked", "Fetches that wait for data.", int64(c.ParkedFetches))
 	now("partitions", "Partitions that the core owns.", int64(c.Partitions))

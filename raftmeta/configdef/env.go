@@ -55,7 +55,7 @@ func FromEnv(environ []string) []Variable {
 			}
 			continue
 		}
-		plain = append(plain, Variable{env, envName(rest), value})
+		plain = append(plain, Variable{env, respell(envName(rest)), value})
 	}
 	for _, list := range [][]Variable{cfg, plain} {
 		slices.SortFunc(list, func(a, b Variable) int { return strings.Compare(a.Env, b.Env) })
@@ -87,12 +87,18 @@ func serviceLink(env, value string) bool {
 	return strings.Contains(env, "_ENV_")
 }
 
-// cfgName reads what comes after KAFKA_CFG_: every underscore is a dot, but for two names
-// of security protocols.
-func cfgName(s string) string {
-	name := strings.ReplaceAll(strings.ToLower(s), "_", ".")
-	name = strings.ReplaceAll(name, "sasl.plaintext", "sasl_plaintext")
-	return strings.ReplaceAll(name, "sasl.ssl", "sasl_ssl")
+// cfgName reads what comes after KAFKA_CFG_: every underscore is a dot.
+func cfgName(s string) string { return respell(strings.ReplaceAll(strings.ToLower(s), "_", ".")) }
+
+// respell restores the names of security protocols and mechanisms in a listener's prefix, where single underscores have
+// become dots. A listener that is called SASL keeps its ssl.* settings.
+func respell(name string) string {
+	name = strings.Replace(name, ".scram.sha.", ".scram-sha-", 1)
+	joined := strings.NewReplacer("sasl.plaintext.", "sasl_plaintext.", "sasl.ssl.", "sasl_ssl.").Replace(name)
+	if anyBroker(joined) != nil || strings.Contains(name, "sasl.ssl.ssl.") {
+		return joined
+	}
+	return name
 }
 
 // envName turns the runs of underscores: one is a dot, two one underscore, three a dash.

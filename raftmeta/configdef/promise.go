@@ -11,6 +11,9 @@ type Promise struct {
 	What string // what it promises, as the end of "it promises that …"
 }
 
+// LogsIn is the promise that a listener with SASL keeps.
+const LogsIn = "clients log in, which takes a SASL_SSL or SASL_PLAINTEXT listener"
+
 // family is what many names promise alike.
 type family struct {
 	what  string
@@ -24,14 +27,15 @@ var promised = []family{
 		"authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found",
 		"principal.builder.class", "create.topic.policy.class.name",
 		"alter.config.policy.class.name"}},
-	{"clients and brokers prove who they are", []string{
+	{LogsIn, []string{
 		"sasl.enabled.mechanisms", "sasl.jaas.config", "sasl.mechanism.inter.broker.protocol",
 		"sasl.mechanism.controller.protocol", "sasl.server.callback.handler.class",
 		"sasl.client.callback.handler.class", "sasl.login.callback.handler.class",
 		"sasl.login.class", "sasl.kerberos.service.name", "sasl.oauthbearer.jwks.endpoint.url",
 		"sasl.oauthbearer.token.endpoint.url", "sasl.oauthbearer.expected.audience",
 		"sasl.oauthbearer.expected.issuer", "sasl.oauthbearer.client.credentials.client.id",
-		"sasl.oauthbearer.client.credentials.client.secret", "connections.max.reauth.ms",
+		"sasl.oauthbearer.client.credentials.client.secret", "connections.max.reauth.ms"}},
+	{"clients prove who they are", []string{
 		"delegation.token.secret.key", "delegation.token.master.key", "ssl.client.auth"}},
 	{"connections are encrypted", []string{
 		"security.inter.broker.protocol", "ssl.keystore.location", "ssl.keystore.password",

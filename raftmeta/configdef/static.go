@@ -39,11 +39,26 @@ func CheckStatic(values map[string]string) ([]Idle, error) {
 			faults = append(faults, fmt.Errorf("configdef: %w: %s", ErrBadValue, why))
 			continue
 		}
+		if d.Acts() && ofLogins(d.name) {
+			continue
+		}
 		if !d.Acts() || d.name != name {
 			idle = append(idle, Idle{name, "nothing here depends on it"})
 		}
 	}
 	return idle, errors.Join(faults...)
+}
+
+// ofLogins says whether a name is about SASL, which each listener may have its own way.
+func ofLogins(name string) bool {
+	return strings.HasPrefix(name, "sasl.") || name == "connections.max.reauth.ms" ||
+		name == "connection.failed.authentication.delay.ms"
+}
+
+// Secret says whether the value of a server property must never be shown.
+func Secret(name string) bool {
+	d := anyBroker(name)
+	return d != nil && d.Sensitive()
 }
 
 // Known says whether a name is one of Kafka's server properties, of any version, or belongs

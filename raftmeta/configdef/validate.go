@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"millrace/internal/mutant"
 	"millrace/protocol"
 	"millrace/raftmeta"
 )
@@ -60,6 +61,9 @@ func topicLong(values map[string]string, name string) int64 {
 // ValidateBroker judges dynamic broker configs, of one broker or of all. What nobody would act
 // on before the next start is refused, and so is a name that only a plug-in could know.
 func ValidateBroker(values map[string]string) raftmeta.Item {
+	if mutant.DynamicSecurity {
+		return raftmeta.Item{}
+	}
 	var static []string
 	for _, name := range sorted(values) {
 		d := dynamicBroker(name)

@@ -137,6 +137,7 @@ type Core struct {
 
 	Connections   int // now
 	Accepted      uint64
+	Logins        Logins
 	Refused       uint64 // closed at accept: a limit
 	BadFrames     uint64 // closed for bytes that are no request
 	PausedReads   int    // now: connections not read, for back-pressure

@@ -32,7 +32,7 @@ var pure = []string{
 	"bytes", "cmp", "container", "encoding", "errors", "hash", "iter", "maps", "math", "math/bits", "net/netip", "path",
 	"reflect", "regexp", "slices", "sort", "strconv", "strings", "unicode", "unsafe",
 	"github.com/twmb/franz-go/pkg/kmsg", "github.com/klauspost/compress", "github.com/pierrec/lz4",
-	"github.com/cespare/xxhash",
+	"github.com/cespare/xxhash", "crypto/hmac", "crypto/sha256", "crypto/sha512", "crypto/subtle",
 }
 
 // mixed are packages that do more, and how the names of those functions begin that only compute.
