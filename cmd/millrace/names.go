@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"millrace/internal/cli"
@@ -33,8 +34,8 @@ func (o *options) warn(log *slog.Logger, said remarks) {
 
 // promises refuses settings that ask for a safety which is not there, or, when that is
 // allowed, gives them back for warnings.
-func (s settings) promises(insecure bool) ([]configdef.Promise, error) {
-	list := configdef.Promises(s.split())
+func (s settings) promises(o *options, insecure bool) ([]configdef.Promise, error) {
+	list := slices.DeleteFunc(configdef.Promises(s.split()), o.kept)
 	if s.text(setPeers, "") == "" {
 		list = append(list, configdef.Replicas(s.split())...)
 	}
@@ -92,7 +93,7 @@ func (s settings) checkNames() (idle []string, err error) {
 			faults = append(faults, fmt.Sprintf("%s (%s): %s", name, s[name].origin, why))
 		case err != nil:
 			why := strings.TrimPrefix(err.Error(), "configdef: ")
-			faults = append(faults, fmt.Sprintf("%s=%s (%s): %s", name, s[name].value, s[name].origin, why))
+			faults = append(faults, fmt.Sprintf("%s=%s (%s): %s", name, s.shown(name), s[name].origin, why))
 		}
 	}
 	if len(faults) > 0 {

@@ -11,6 +11,7 @@ import (
 
 	"millrace/engine"
 	"millrace/internal/cli"
+	"millrace/internal/oauth"
 	"millrace/raftmeta/configdef"
 	"millrace/segment"
 )
@@ -25,6 +26,7 @@ type options struct {
 	unkept []configdef.Promise // what was promised and is not done, where that is allowed
 	// memoryFloor: memory.bytes was not given, so it gives way down to here; 0: it does not.
 	memoryFloor int64
+	issuers     []*oauth.Keys // of the listeners with OAUTHBEARER
 }
 
 const defaultAdmin = "127.0.0.1:9644"
@@ -40,7 +42,6 @@ func (s settings) options() (*options, error) {
 	c.Cores = defaultCores()
 	steps := []func() error{
 		func() error { return boolean(s, setInsecure, &insecure) },
-		func() (err error) { o.unkept, err = s.promises(insecure); return err },
 		func() error { return s.cluster(c) },
 		func() error { return choice(s, setIO, &c.IO, "auto", "uring", "epoll") },
 		func() error { return choice(s, setDurability, &durability, "fsync", "write") },
@@ -53,6 +54,8 @@ func (s settings) options() (*options, error) {
 		func() error { return s.groups(&c.Groups) },
 		func() error { return number(s, setSeries, &o.series, 1, 1_000_000) },
 		func() error { return s.listen(o, insecure) },
+		func() error { return s.logins(o, insecure) },
+		func() (err error) { o.unkept, err = s.promises(o, insecure); return err },
 		func() error { return s.peers(o) },
 	}
 	for _, step := range steps {

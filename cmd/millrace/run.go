@@ -92,6 +92,10 @@ func (r *runner) start(signals <-chan os.Signal) (*engine.Broker, error) {
 	done := make(chan started, 1)
 	r.failed = make(chan error, 1)
 	go func() {
+		if err := r.fetchKeys(); err != nil {
+			done <- started{nil, err}
+			return
+		}
 		b, err := engine.Start(r.engine, r.openQuorum)
 		done <- started{b, err}
 	}()

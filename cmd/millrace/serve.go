@@ -30,6 +30,8 @@ type serveFlags struct {
 	logLevel   string
 	pprof      bool
 	grace      time.Duration
+
+	firstUser, firstPassword string
 }
 
 const defaultGrace = 30 * time.Second
@@ -48,33 +50,7 @@ func serveCommand() *cobra.Command {
 			"  millrace serve --listen INSIDE://0.0.0.0:9092 --listen OUTSIDE://0.0.0.0:19092 \\\n" +
 			"      --advertise INSIDE://broker:9092 --advertise OUTSIDE://localhost:19092 --set allow.insecure=true",
 	}
-	fl := cmd.Flags()
-	fl.Int32Var(&f.nodeID, "node-id", 1, "node.id")
-	fl.StringVar(&f.data, "data", "data", "data directory, or several with commas between (log.dirs)")
-	fl.StringArrayVar(&f.listen, "listen", []string{defaultBind},
-		"HOST:PORT or NAME://HOST:PORT (listeners; repeatable)")
-	fl.StringArrayVar(&f.advertise, "advertise", nil,
-		"what clients are told, HOST:PORT or NAME://HOST:PORT (advertised.listeners;\n"+
-			"repeatable; default: the address that the client came to)")
-	fl.StringVar(&f.admin, "admin", defaultAdmin, "HOST:PORT of the admin HTTP server, or none")
-	fl.StringVar(&f.peers, "peers", "", "found or join a cluster: its peer ports, [ID@]HOST:PORT with commas between")
-	fl.StringVar(&f.peerListen, "peer-listen", "", "HOST:PORT of this broker's peer port (default: its own of --peers)")
-	fl.IntVar(&f.cores, "cores", defaultCores(), "threads that serve")
-	fl.StringVar(&f.io, "io", "auto", "auto, uring or epoll")
-	fl.StringVar(&f.durability, "durability", "fsync",
-		"what an acknowledgement promises: fsync survives a power loss, write a kill")
-	fl.StringVar(&f.config, "config", "", "file of server properties")
-	fl.StringArrayVar(&f.set, "set", nil, "name=value of a server property (repeatable)")
-	fl.StringVar(&f.logFormat, "log-format", "text", "text or json")
-	fl.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
-	fl.BoolVar(&f.pprof, "pprof", false, "serve /debug/pprof on the admin address")
-	fl.DurationVar(&f.grace, "stop-timeout", defaultGrace, "how long a clean stop may take")
-	for flag, values := range map[string][]string{
-		"io": {"auto", "uring", "epoll"}, "durability": {"fsync", "write"},
-		"log-format": {"text", "json"}, "log-level": {"debug", "info", "warn", "error"},
-	} {
-		_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
-	}
+	f.declare(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		began := time.Now()
 		signals := wishes() // first of all: what comes from now on is a clean end
@@ -105,6 +81,38 @@ func serveCommand() *cobra.Command {
 		return r.run(signals)
 	}
 	return cmd
+}
+
+func (f *serveFlags) declare(cmd *cobra.Command) {
+	fl := cmd.Flags()
+	fl.Int32Var(&f.nodeID, "node-id", 1, "node.id")
+	fl.StringVar(&f.data, "data", "data", "data directory, or several with commas between (log.dirs)")
+	fl.StringArrayVar(&f.listen, "listen", []string{defaultBind},
+		"HOST:PORT or NAME://HOST:PORT (listeners; repeatable)")
+	fl.StringArrayVar(&f.advertise, "advertise", nil,
+		"what clients are told, HOST:PORT or NAME://HOST:PORT (advertised.listeners;\n"+
+			"repeatable; default: the address that the client came to)")
+	fl.StringVar(&f.admin, "admin", defaultAdmin, "HOST:PORT of the admin HTTP server, or none")
+	fl.StringVar(&f.peers, "peers", "", "found or join a cluster: its peer ports, [ID@]HOST:PORT with commas between")
+	fl.StringVar(&f.peerListen, "peer-listen", "", "HOST:PORT of this broker's peer port (default: its own of --peers)")
+	fl.IntVar(&f.cores, "cores", defaultCores(), "threads that serve")
+	fl.StringVar(&f.io, "io", "auto", "auto, uring or epoll")
+	fl.StringVar(&f.durability, "durability", "fsync",
+		"what an acknowledgement promises: fsync survives a power loss, write a kill")
+	fl.StringVar(&f.config, "config", "", "file of server properties")
+	fl.StringArrayVar(&f.set, "set", nil, "name=value of a server property (repeatable)")
+	fl.StringVar(&f.firstUser, "bootstrap-user", "", "name of the first SASL user, stored once in a cluster's life")
+	fl.StringVar(&f.firstPassword, "bootstrap-password-file", "", "file with that user's password (mode 600)")
+	fl.StringVar(&f.logFormat, "log-format", "text", "text or json")
+	fl.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
+	fl.BoolVar(&f.pprof, "pprof", false, "serve /debug/pprof on the admin address")
+	fl.DurationVar(&f.grace, "stop-timeout", defaultGrace, "how long a clean stop may take")
+	for flag, values := range map[string][]string{
+		"io": {"auto", "uring", "epoll"}, "durability": {"fsync", "write"},
+		"log-format": {"text", "json"}, "log-level": {"debug", "info", "warn", "error"},
+	} {
+		_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
+	}
 }
 
 // settings lays the sources over each other, the weakest first, and checks the names.
@@ -146,5 +154,8 @@ func (f *serveFlags) flagged() map[string]named {
 		"cores":       {setCores, strconv.Itoa(f.cores)},
 		"io":          {setIO, f.io},
 		"durability":  {setDurability, f.durability},
+
+		"bootstrap-user":          {setFirstUser, f.firstUser},
+		"bootstrap-password-file": {setFirstPassword, f.firstPassword},
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"millrace/internal/admin"
 	"millrace/internal/cli"
+	"millrace/internal/secret"
 	"millrace/raftmeta/configdef"
 )
 
@@ -37,7 +38,7 @@ const (
 	setMemory     = "memory.bytes"             // off-heap memory, all cores
 	setGroups     = "group.memory.bytes"       // what consumer groups may hold of the heap, all cores
 	setSeries     = admin.SeriesSetting        // metrics of each kind of which there may be any number
-	setStall      = "request.stall.ms"         // for so long a large request need not come on
+	setStall      = "request.stall.ms"         // for so long a request need not come on
 	setPeers      = "peers"                    // the peer ports of a cluster
 	setPeerBind   = "peer.listener"            // this broker's
 	setPeerSelf   = "peer.advertised"          // and where others reach it
@@ -45,6 +46,7 @@ const (
 )
 
 var own = map[string]bool{
+	setFirstUser: true, setFirstPassword: true, setGuests: true, setLoginTime: true, setNetworks: true,
 	setAdmin: true, setInsecure: true, setPlaintext: true, setCluster: true, setCache: true, setCores: true,
 	setDurability: true, setIO: true, setJournal: true, setJournalDir: true, setJournals: true, setMemory: true,
 	setGroups: true, setSeries: true, setStall: true, setAudit: true,
@@ -126,8 +128,15 @@ func (s settings) ofListener(listener, mechanism, name string) string {
 
 // refuse is the error for an impossible value: name, value, where from, why.
 func (s settings) refuse(name, format string, args ...any) error {
-	v := s[name]
-	return cli.Usage("%s=%s (%s): %s", name, v.value, v.origin, fmt.Sprintf(format, args...))
+	return cli.Usage("%s=%s (%s): %s", name, s.shown(name), s[name].origin, fmt.Sprintf(format, args...))
+}
+
+// shown is a value as errors may have it.
+func (s settings) shown(name string) string {
+	if configdef.Secret(name) {
+		return secret.Hidden
+	}
+	return s[name].value
 }
 
 // number reads an integer within bounds into dst; without a setting dst stays.

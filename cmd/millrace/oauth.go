@@ -1,0 +1,81 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"fmt"
+	"net/netip"
+	"os"
+	"time"
+
+	"millrace/engine/sasl"
+	"millrace/internal/cli"
+	"millrace/internal/jaas"
+	"millrace/internal/mutant"
+	"millrace/internal/oauth"
+)
+
+const (
+	bearerPrefix = "sasl.oauthbearer."
+	setJWKS      = bearerPrefix + "jwks.endpoint.url"
+	setIssuer    = bearerPrefix + "expected.issuer"
+	setAudience  = bearerPrefix + "expected.audience"
+)
+
+// bearer reads what a listener asks of tokens. of gives the name under which it has a setting.
+func (s settings) bearer(o *options, l *sasl.Listener, of func(string) string, m jaas.Module, insecure bool) error {
+	for _, name := range []string{setJWKS, setIssuer, setAudience} {
+		if len(s.commaList(of(name))) == 0 && !mutant.AnyIssuer {
+			return cli.Usage("OAUTHBEARER needs %s: without it tokens would pass that were never meant for this "+
+				"cluster. Unsigned tokens are never taken", of(name))
+		}
+	}
+	reach, err := s.reach(of(setJAAS), m)
+	if err != nil {
+		return err
+	}
+	reach.HTTP = insecure
+	keys := &oauth.Keys{Refresh: time.Hour, Retry: 100 * time.Millisecond, RetryMax: 10 * time.Second}
+	if keys.Source, err = oauth.NewSource(s.text(of(setJWKS), ""), reach); err != nil {
+		return cli.Usage("%s (%s): %v", of(setJWKS), s[of(setJWKS)].origin, err)
+	}
+	skew := 30
+	err = cmp.Or(number(s, of(bearerPrefix+"clock.skew.seconds"), &skew, 0, 86_400),
+		s.span(of(bearerPrefix+"jwks.endpoint.refresh.ms"), &keys.Refresh, 1),
+		s.span(of(bearerPrefix+"jwks.endpoint.retry.backoff.ms"), &keys.Retry, 1),
+		s.span(of(bearerPrefix+"jwks.endpoint.retry.backoff.max.ms"), &keys.RetryMax, 0))
+	v := &oauth.Verifier{Keys: keys, Issuer: s.text(of(setIssuer), ""), Audiences: s.commaList(of(setAudience)),
+		SubjectClaim: cmp.Or(s.text(of(bearerPrefix+"sub.claim.name"), ""), "sub"),
+		Skew:         time.Duration(skew) * time.Second}
+	l.Verify, o.issuers = v.Verify, append(o.issuers, keys)
+	return err
+}
+
+// reach is where keys may be fetched from. As in Kafka, whom to trust there is an option of the login module.
+func (s settings) reach(setting string, m jaas.Module) (r oauth.Reach, err error) {
+	for _, text := range s.commaList(setNetworks) {
+		network, err := netip.ParsePrefix(text)
+		if err != nil {
+			return r, s.refuse(setNetworks, "want networks such as 10.1.0.0/16 or 127.0.0.1/32")
+		}
+		r.Networks = append(r.Networks, network)
+	}
+	if file := m.Options["ssl.truststore.location"]; file != "" {
+		text, err := os.ReadFile(string(file))
+		if r.Roots = x509.NewCertPool(); err != nil || !r.Roots.AppendCertsFromPEM(text) {
+			return r, s.refuse(setting, "its ssl.truststore.location is no readable file of PEM certificates")
+		}
+	}
+	return r, nil
+}
+
+// fetchKeys gets the keys of all issuers, and keeps them fresh for as long as the process runs.
+func (r *runner) fetchKeys() error {
+	for _, keys := range r.issuers {
+		if err := keys.Start(context.Background(), r.log); err != nil {
+			return fmt.Errorf("%s=%s: %v", setJWKS, keys.Source, err) // not wrapped: it is not about the data directory
+		}
+	}
+	return nil
+}
