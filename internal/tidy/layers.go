@@ -87,6 +87,7 @@ var layers = []layer{
 	{path: "internal/framed"},
 	{path: "internal/secret"},
 	{path: "internal/parallel"},
+	{path: "internal/jaas"},
 	{path: "internal/oauth", external: []string{"github.com/go-jose/go-jose"}},
 	{path: "internal/deps", external: []string{"*"}},
 	{

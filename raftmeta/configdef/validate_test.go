@@ -279,7 +279,7 @@ func TestCheckStatic(t *testing.T) {
 	}
 	if got := strings.Join(names, " "); got != "confluent.support.x "+
 		"inter.broker.protocol.version listener.name.internal.ssl.keystore.password "+
-		"listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config num.network.threads "+
+		"num.network.threads "+
 		"zookeeper.connect" {
 		t.Error(got)
 	}
