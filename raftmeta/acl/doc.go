@@ -8,5 +8,4 @@
 //	I1  A Set never changes. A change gives another pointer, and no change the same one.
 //	I2  Deny wins over Allow, however exact either is. Allow implies other operations; Deny implies none.
 //	I3  The default is that of a resource which no ACL matches, whoever and whatever that ACL is for.
-//	I4  A View answers by the Set that it is asked with, never by one that it has seen before.
 package acl

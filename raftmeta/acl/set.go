@@ -3,6 +3,8 @@ package acl
 import (
 	"slices"
 	"strings"
+
+	"millrace/internal/mutant"
 )
 
 // Set is ACLs, in one persistent radix tree of names for each resource type: the way to a name passes all its
@@ -35,10 +37,14 @@ func (s *Set) With(list []Binding) *Set {
 // Without is s less list, all of which must be Concrete.
 func (s *Set) Without(list []Binding) *Set {
 	return s.edit(list, func(old, given []Entry) []Entry {
-		return slices.DeleteFunc(slices.Clone(old), func(e Entry) bool {
+		left := slices.DeleteFunc(slices.Clone(old), func(e Entry) bool {
 			_, found := slices.BinarySearchFunc(given, e, byEntry)
 			return found
 		})
+		if mutant.OneACLLeft {
+			return left[:min(len(left), 1)]
+		}
+		return left
 	})
 }
 
