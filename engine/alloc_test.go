@@ -9,9 +9,11 @@ import (
 // Steps of steady produce and fetch allocate nothing.
 func TestStepsAllocateNothing(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	for _, cores := range []int{1, 2} {
+	for _, cores := range []int{1, 2, 3} {
 		r := newRig(t, cores)
-		r.create("t", 2)
+		if r.create("t", 2); cores == 3 {
+			r.grant(readsT, writesT)
+		}
 		a, b := r.connect(0), r.connect(0)
 		put := formatter.AppendRequest(nil, produceRequest("t", 0, records(8, "value")), 1)
 		put1 := formatter.AppendRequest(nil, produceRequest("t", 1, records(8, "value")), 1)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"millrace/engine/authz"
 	"millrace/engine/conn"
 	"millrace/internal/clock"
 	"millrace/protocol"
@@ -32,11 +33,11 @@ func (c *Core) produce(f *conn.Frame) {
 		refuse = protocol.InvalidRequiredAcks
 	}
 	internal := f.Session.ClientID == "__admin_client"
-	remote := false
+	view, remote := c.authz.View(f.To, f.Session), false
 	for rq.NextTopic() {
-		remote = c.planTopic(t, rq, refuse, internal) || remote
+		remote = c.planTopic(t, rq, view, refuse, internal) || remote
 	}
-	if code := t.transactions(); code != protocol.None {
+	if code := t.transactions(view); code != protocol.None {
 		t.refuse(code)
 	}
 	if remote || t.waits {
@@ -51,14 +52,18 @@ func (c *Core) produce(f *conn.Frame) {
 
 // planTopic looks up the partitions of the request's topic and sorts them into sub-requests.
 // It says whether another core is involved.
-func (c *Core) planTopic(t *produceTask, rq *hot.ProduceRequest, refuse protocol.Code, internal bool) bool {
+func (c *Core) planTopic(t *produceTask, rq *hot.ProduceRequest, view *authz.View, refuse protocol.Code,
+	internal bool) bool {
 	from := len(t.names)
 	t.names = append(t.names, rq.Topic.Name...)
 	top := c.topics.resolve(rq.Topic.Name, rq.Topic.ID)
 	t.topics = append(t.topics, produceTopic{
 		name: [2]int{from, len(t.names)}, id: rq.Topic.ID, parts: rq.Topic.Partitions,
 	})
-	remote := false
+	denied, remote := view != nil && mayNotWrite(view, top, rq.Topic.Name), false
+	if denied {
+		refuse = protocol.TopicAuthorizationFailed
+	}
 	for rq.NextPartition() {
 		p := producePart{core: -1, base: -1, millis: -1, logStart: -1, records: rq.Partition.Records}
 		p.tp.Partition = rq.Partition.Index
@@ -81,7 +86,7 @@ func (c *Core) planTopic(t *produceTask, rq *hot.ProduceRequest, refuse protocol
 			t.waits = t.waits || pl.migrating
 			remote = remote || pl.core != c.id
 		}
-		if p.code != protocol.None && c.firsts != nil {
+		if p.code != protocol.None && c.firsts != nil && !denied { // a stranger must not hold up a producer
 			c.firsts.overtakes(c.now.Mono, rq, true)
 		}
 		t.parts = append(t.parts, p)

@@ -15,6 +15,7 @@ import (
 type fetchTask struct {
 	readPlan
 	to          conn.Ref
+	by          fetchClient
 	version     int16
 	correlation int32
 	minBytes    int
@@ -81,7 +82,7 @@ func (t *fetchTask) free(c *Core) {
 			}
 		}
 	}
-	t.ticket = session.Ticket{}
+	t.ticket, t.by = session.Ticket{}, fetchClient{}
 	t.next, c.fetches.free = c.fetches.free, t
 }
 
@@ -105,7 +106,7 @@ func (c *Core) fetch(f *conn.Frame) {
 	t := c.fetches.take(c)
 	c.net.Attach(f.To, t)
 	t.to, t.version, t.correlation = f.To, f.Version, f.Correlation
-	t.committed = rq.ReadCommitted
+	t.committed, t.by = rq.ReadCommitted, c.fetchClientOf(f, rq)
 	if t.followers = f.Version >= fromFollowers; c.fetches.byRack {
 		t.rack = append(t.rack[:0], rq.RackID...)
 	}
@@ -126,7 +127,9 @@ func (t *fetchTask) ask(c *Core) {
 	for p := t.ticket.First(); p != nil; p = p.Next() {
 		it := fetchItem{part: p, core: int32(c.id), read: -1}
 		var top *topic
-		if top, it.code = c.fetchedTopic(p); top != nil {
+		if top, it.code = c.fetchedTopic(p); t.by.view != nil && t.by.mayNotRead(top, p) {
+			it.code = protocol.TopicAuthorizationFailed
+		} else if top != nil {
 			it.core, it.read = t.want(c, &top.parts[p.Want.Index], partitionRead{
 				tp:    protocol.TopicPartition{Topic: top.meta.ID, Partition: p.Want.Index},
 				epoch: p.Want.CurrentLeaderEpoch, offset: p.Want.FetchOffset,
@@ -173,7 +176,7 @@ func (k *cluster) fetchedTopic(p *session.Partition) (*topic, protocol.Code) {
 
 // enough is part of reader.
 func (t *fetchTask) enough(c *Core) bool {
-	if t.late || t.deadline <= c.now.Mono || t.ticketed && !t.ticket.Current() {
+	if t.ticketed && !t.ticket.Current() || t.revoked(c) || t.late || t.deadline <= c.now.Mono {
 		return true
 	}
 	bytes, waits, failed := 0, false, false

@@ -53,6 +53,9 @@ func (c *Core) leaveGroup(rq *request.Request, req *kmsg.LeaveGroupRequest) {
 
 func (c *Core) consumerHeartbeat(rq *request.Request, req *kmsg.ConsumerGroupHeartbeatRequest) {
 	cl := consumer.Client{ID: rq.ClientID, Host: "/" + rq.Host}
+	if rq.Rights != nil {
+		cl.Describes = rq.Rights.Describes
+	}
 	toGroup(c, rq, req.Group, req, func(g *group.Coordinator, now clock.Now, tok group.Token,
 		req *kmsg.ConsumerGroupHeartbeatRequest, out *group.Effects) {
 		g.ConsumerHeartbeat(now, tok, cl, req, out)

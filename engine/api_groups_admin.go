@@ -12,7 +12,7 @@ import (
 	"millrace/protocol"
 )
 
-// groupOperations are READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS and ALTER_CONFIGS: all there are, for everybody.
+// groupOperations are READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS and ALTER_CONFIGS: all there are.
 const groupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 
 // operations is the field AuthorizedOperations of a group of any kind (KIP-430).

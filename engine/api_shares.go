@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -143,9 +144,10 @@ func (c *Core) endShareSession(s *share.Session) {
 
 // acknowledgeShare takes what a member says of records, on the core that has their partition. then gets
 // the code here.
-func (c *Core) acknowledgeShare(k share.SessionKey, a *shareAcks, then func(c *Core, code protocol.Code)) {
+func (c *Core) acknowledgeShare(rq *request.Request, k share.SessionKey, a *shareAcks,
+	then func(c *Core, code protocol.Code)) {
 	home := c.id
-	if a.code != protocol.None {
+	if a.code = cmp.Or(a.code, c.authz.Share(rq, k.Group, a.tp.Topic)); a.code != protocol.None {
 		then(c, a.code)
 		return
 	}
@@ -213,7 +215,7 @@ func (c *Core) shareAcknowledge(rq *request.Request, req *kmsg.ShareAcknowledgeR
 				a.add(b.FirstOffset, b.LastOffset, b.AcknowledgeTypes, req.IsRenewAck)
 			}
 			left++
-			c.acknowledgeShare(k, a, func(c *Core, code protocol.Code) {
+			c.acknowledgeShare(rq, k, a, func(c *Core, code protocol.Code) {
 				part.ErrorCode, part.ErrorMessage = int16(code), errorText(code)
 				settle(c)
 			})

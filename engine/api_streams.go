@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/engine/authz"
 	"millrace/engine/group"
 	"millrace/engine/group/record"
 	"millrace/engine/group/streams"
@@ -13,6 +14,7 @@ import (
 	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/raftmeta"
+	"millrace/raftmeta/acl"
 )
 
 // streamsGroups are the streams groups of a core, and the internal topics that they have it create.
@@ -67,6 +69,13 @@ func (c *Core) streamsHeartbeat(rq *request.Request, req *kmsg.StreamsGroupHeart
 	}
 	home, client := c.id, streams.Client{ID: rq.ClientID, Host: "/" + rq.Host}
 	c.call(c.groups.coreOf(c, req.Group), func(on *Core) {
+		client.Creates = func(topic string) bool {
+			may := rq.Rights.Creates(topic)
+			if !may {
+				on.audit.Add(rq.Session, authz.Denial(rq.Key, acl.Create, acl.Topic, topic))
+			}
+			return may
+		}
 		on.groups.Ask(func(resp kmsg.Response) {
 			on.createInternal()
 			on.call(home, func(*Core) { rq.Answer(resp) })

@@ -37,6 +37,7 @@ func (c *Core) newAdmin(bound []Listener) *admin.Cluster {
 	return admin.New(services{c}, admin.Options{
 		Node: c.cfg.NodeID, Endpoints: endpoints(bound), Rules: &rules, Configs: c.configs, Chance: c.cfg.chance(c.id),
 		Log: c.log, FS: c.cfg.FS, Dirs: c.cfg.dirs(), AutoCreate: c.cfg.AutoCreate, MayDelete: c.cfg.DeleteTopicEnable,
+		Authorizes: c.cfg.Authorizer.On,
 		Partitions: c.cfg.NumPartitions, Size: c.cfg.Cluster.Size, Internal: map[string]admin.InternalTopic{
 			admin.OffsetsTopic: {
 				Partitions: c.cfg.OffsetsPartitions, SegmentBytes: c.cfg.OffsetsSegmentBytes, Compression: "producer",

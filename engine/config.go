@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/engine/authz"
 	"millrace/engine/sasl"
 	"millrace/internal/arena"
 	"millrace/internal/clock"
@@ -73,6 +74,9 @@ type Config struct {
 	AutoCreate          bool  // auto.create.topics.enable
 	NumPartitions       int32 // num.partitions
 	DeleteTopicEnable   bool  // delete.topic.enable
+
+	Authorizer authz.Options
+
 	FetchMaxBytes       int32 // fetch.max.bytes
 	SessionSlots        int   // max.incremental.fetch.session.cache.slots
 	OffsetsPartitions   int32 // offsets.topic.num.partitions

@@ -3,6 +3,7 @@ package engine
 import (
 	"millrace/engine/admin"
 	"millrace/engine/audit"
+	"millrace/engine/authz"
 	"millrace/engine/conn"
 	"millrace/engine/peer"
 	"millrace/engine/replica"
@@ -31,6 +32,7 @@ type Core struct {
 	cluster                     // what there is, and which core has it
 	net        *conn.Set        // connections
 	requests   request.Core     // and what they ask
+	authz      authz.Authorizer // if they may
 	admin      *admin.Cluster   // of the cluster
 	partitions                  // and who waits for them
 	groups     groupCoordinator // coordinators
@@ -95,6 +97,9 @@ func newCore(p parts) *Core {
 		c.audit.Listeners = append(c.audit.Listeners, l.Name)
 	}
 	c.admin = c.newAdmin(p.bound)
+	c.authz = authz.Authorizer{
+		Options: p.cfg.Authorizer, AutoCreate: p.cfg.AutoCreate, Image: services{c}.Image, Net: c.net, Audit: &c.audit,
+	}
 	c.topics.init(p.placed, p.opened)
 	c.initReplicas()
 	c.initLogins(p.bound)

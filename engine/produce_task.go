@@ -1,8 +1,10 @@
 package engine
 
 import (
+	"millrace/engine/authz"
 	"millrace/engine/conn"
 	"millrace/internal/arena"
+	"millrace/internal/mutant"
 	"millrace/protocol"
 	"millrace/protocol/batch"
 	"millrace/protocol/hot"
@@ -132,13 +134,13 @@ func (b *produceTable) end(c *Core, age uint8) {
 
 // transactions says why a request with batches of transactions is refused: it does not name its own, or has
 // several producers.
-func (t *produceTask) transactions() protocol.Code {
+func (t *produceTask) transactions(view *authz.View) protocol.Code {
 	var one batch.View
 	for i := range t.parts {
 		v := batch.View(t.parts[i].records)
 		switch {
 		case len(v) < batch.HeaderSize || !v.IsTransactional():
-		case len(t.txn) == 0:
+		case len(t.txn) == 0, view != nil && !mutant.AnyTransactionalID && view.LacksTransaction(t.txn):
 			return protocol.TransactionalIdAuthorizationFailed
 		case one == nil:
 			one = v

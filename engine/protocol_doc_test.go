@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/engine/authz"
 	"millrace/internal/invariant"
 	"millrace/protocol"
 )
@@ -34,8 +35,8 @@ func protocolDoc() string {
 		"Generated from the table in `engine/api_table.go`; do not edit. The ranges are those of Apache " +
 		"Kafka 4.3.1. What is not listed is not advertised, and a request for it closes the " +
 		"connection, as in Kafka. Produce is advertised from version 0 and refused below 3 " +
-		"(KAFKA-18659).\n\nThe last column is the operation that Kafka's authorizer asks for on each resource that a " +
-		"request names (for configs of a broker: on CLUSTER). Millrace has no authorizer yet: every client may do everything.\n\n" +
+		"(KAFKA-18659).\n\nThe last column has the rights that a client needs where [ACLs](security/acls.md) are on: " +
+		"an operation on each resource that the request names, or that the answer would.\n\n" +
 		"| key | API | versions | flexible from | needs |\n|---|---|---|---|---|\n")
 	for k := range apis {
 		if apis[k].serve == nil {
@@ -48,11 +49,7 @@ func protocolDoc() string {
 		if v.Flexible >= 0 {
 			flex = fmt.Sprint(v.Flexible)
 		}
-		var needs []string
-		for _, n := range apis[k].needs {
-			needs = append(needs, n.op.String()+" "+n.on.String())
-		}
-		fmt.Fprintf(&b, "| %d | %s | %d–%d | %s | %s |\n", k, key, v.Min, v.Max, flex, strings.Join(needs, ", "))
+		fmt.Fprintf(&b, "| %d | %s | %d–%d | %s | %s |\n", k, key, v.Min, v.Max, flex, authz.Needs(key))
 	}
 	return b.String()
 }

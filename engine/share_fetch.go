@@ -68,7 +68,7 @@ func (t *shareFetch) begin(c *Core, acks []shareAcks) {
 	t.acks = len(acks)
 	for i := range acks {
 		a := &acks[i]
-		c.acknowledgeShare(t.session.SessionKey, a, func(_ *Core, code protocol.Code) {
+		c.acknowledgeShare(t.rq, t.session.SessionKey, a, func(_ *Core, code protocol.Code) {
 			t.acks--
 			row := t.rows.row(a.tp)
 			row.AcknowledgeErrorCode, row.AcknowledgeErrorMessage = int16(code), errorText(code)
@@ -92,6 +92,11 @@ func (t *shareFetch) pass(c *Core) {
 	t.reading = true
 	for t.at < len(t.turn) && t.records > 0 && t.bytes > 0 && t.code == protocol.None {
 		tp := t.turn[t.at]
+		if t.denied(c, tp) { // as in Kafka the refusal waits for the other partitions
+			t.turn = slices.Delete(t.turn, t.at, t.at+1)
+			t.found = t.found || len(t.turn) == 0
+			continue
+		}
 		t.at++
 		r := &shareRead{
 			session: t.session.ID, group: t.session.Group, member: t.session.Member,
@@ -183,6 +188,11 @@ func (t *shareFetch) finish(c *Core) {
 		return
 	}
 	c.shares.parked.Remove(&t.slot)
+	for _, row := range t.rows.list {
+		if len(row.Records) > 0 {
+			t.denied(c, row.tp)
+		}
+	}
 	resp := kmsg.NewPtrShareFetchResponse()
 	resp.ErrorCode, resp.ErrorMessage = int16(t.code), errorText(t.code)
 	if t.session != nil {

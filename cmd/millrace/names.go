@@ -27,6 +27,9 @@ func (o *options) warn(log *slog.Logger, said remarks) {
 	if len(said.aside) > 0 {
 		log.Warn("variables that are no settings are left aside", "variables", strings.Join(said.aside, " "))
 	}
+	if a := o.engine.Authorizer; a.On && len(a.SuperUsers) == 0 && !a.AllowIfNoACL {
+		log.Warn("all is denied that no ACL allows, and there is no super user to make one", "setting", setSuperUsers)
+	}
 	for _, p := range o.unkept {
 		log.Warn("this setting's promise is not kept", "setting", p.Name, "promise", p.What, "allowed by", setInsecure)
 	}

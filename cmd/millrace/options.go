@@ -55,7 +55,11 @@ func (s settings) options() (*options, error) {
 		func() error { return number(s, setSeries, &o.series, 1, 1_000_000) },
 		func() error { return s.listen(o, insecure) },
 		func() error { return s.logins(o, insecure) },
-		func() (err error) { o.unkept, err = s.promises(o, insecure); return err },
+		func() error {
+			unkept, err := s.promises(o, insecure)
+			o.unkept = append(o.unkept, unkept...)
+			return err
+		},
 		func() error { return s.peers(o) },
 	}
 	for _, step := range steps {
@@ -237,6 +241,9 @@ func (s settings) listen(o *options, insecure bool) error {
 		return err
 	}
 	o.engine.Listeners, o.idle = p.listeners, p.left
+	if err := s.authorizer(o, plain); err != nil {
+		return err
+	}
 	if o.admin == "" || o.admin == "none" {
 		o.admin = ""
 		return nil

@@ -47,6 +47,7 @@ const (
 
 var own = map[string]bool{
 	setFirstUser: true, setFirstPassword: true, setGuests: true, setLoginTime: true, setNetworks: true,
+	setSuperUsers: true, setIfNoACL: true,
 	setAdmin: true, setInsecure: true, setPlaintext: true, setCluster: true, setCache: true, setCores: true,
 	setDurability: true, setIO: true, setJournal: true, setJournalDir: true, setJournals: true, setMemory: true,
 	setGroups: true, setSeries: true, setStall: true, setAudit: true,

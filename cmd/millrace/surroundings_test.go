@@ -62,7 +62,7 @@ func TestPromisesEndTheStart(t *testing.T) {
 	r := run(t, nil, "", append([]string{"serve", "--data", t.TempDir(), "--admin", "none"}, args...)...)
 	r.want(t, cli.ExitUsage, "authorizer.class.name (--set) promises that only", "ssl.keystore.password (--set)",
 		"default.replication.factor (--set) promises that records are on several brokers", "allow.insecure=true")
-	b := serve(t, t.TempDir(), append(args, "--set", "allow.insecure=true")...)
+	b := serve(t, t.TempDir(), append(args, "--set", "allow.insecure=true", "--set", "super.users=User:ANONYMOUS")...)
 	b.run("", "topic", "create", "t", "-r", "1").want(t, 0, "OK")
 	b.stop(syscall.SIGTERM)
 	said := b.errs.String()

@@ -67,6 +67,7 @@ type Options struct {
 	FS         vfs.FS
 	Dirs       []string // log.dirs
 	AutoCreate bool     // auto.create.topics.enable
+	Authorizes bool     // there is an authorizer
 	MayDelete  bool     // delete.topic.enable
 	Partitions int32    // num.partitions
 	Size       int      // brokers that the cluster was started with, 0: there are no peers
@@ -234,8 +235,7 @@ var Alone = raftmeta.Item{Code: protocol.InvalidRequest, Message: "This broker h
 // noOperations is what authorized-operations fields hold when they were not asked for.
 const noOperations = -1 << 31
 
-// Without authorization everybody may do everything: the bits of Kafka's AclOperation
-// that apply to the resource.
+// The bits of Kafka's AclOperation that apply to a resource; engine/authz leaves those that the client has.
 const (
 	topicOperations   = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
 	clusterOperations = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12

@@ -88,6 +88,10 @@ func (rq *Request) tellChanges(resp kmsg.Response) {
 		rq.tellAltered(rq.Message.(*kmsg.IncrementalAlterConfigsRequest), resp)
 	case *kmsg.AlterUserSCRAMCredentialsResponse:
 		rq.tellUsers(resp)
+	case *kmsg.CreateACLsResponse:
+		rq.tellACLsCreated(rq.Message.(*kmsg.CreateACLsRequest), resp)
+	case *kmsg.DeleteACLsResponse:
+		rq.tellACLsDeleted(resp)
 	case *kmsg.DeleteRecordsResponse:
 		rq.tellTrimmed(resp)
 	case *kmsg.DeleteGroupsResponse:

@@ -11,6 +11,7 @@ import (
 	"millrace/internal/spare"
 	"millrace/protocol"
 	"millrace/protocol/hot"
+	"millrace/raftmeta/acl"
 )
 
 // Core is what requests need of their core.
@@ -33,6 +34,10 @@ type Request struct {
 	Key     protocol.Key
 	Version int16
 	Message kmsg.Request
+
+	// What authorization leaves with it (engine/authz).
+	Rights *acl.Rights         // when it came
+	Amend  func(kmsg.Response) // has the last word on the answer; may be nil
 
 	correlation int32
 	core        *Core
@@ -72,8 +77,22 @@ func (rq *Request) Audit(e audit.Event) {
 
 // Answer sends resp, whose version is set to the request's.
 func (rq *Request) Answer(resp kmsg.Response) {
-	rq.core.Count(rq.Key, errorsOf(resp)...)
 	rq.tellChanges(resp)
+	rq.send(resp)
+}
+
+// Deny is Answer for a request that no handler has seen: it has changed nothing.
+func (rq *Request) Deny(resp kmsg.Response) { rq.send(resp) }
+
+func (rq *Request) amend(resp kmsg.Response) {
+	if rq.Amend != nil {
+		rq.Amend(resp)
+	}
+}
+
+func (rq *Request) send(resp kmsg.Response) {
+	rq.amend(resp)
+	rq.core.Count(rq.Key, errorsOf(resp)...)
 	rq.core.Net.RespondCopy(rq.to, rq.encode(rq.core.frame[:0], resp))
 	if rq.in != nil {
 		rq.core.recycle(rq.in)
@@ -109,6 +128,7 @@ func (rq *Request) AnswerFrom(size int, build func() kmsg.Response) {
 	}
 	rq.core.Work(func() any {
 		resp := build()
+		rq.amend(resp)
 		return built{rq.encode(nil, resp), errorsOf(resp)}
 	}, func(v any) {
 		b := v.(built)

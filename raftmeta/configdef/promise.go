@@ -24,8 +24,7 @@ type family struct {
 // a thing that another name turns on (algorithms, times, file types) promise nothing.
 var promised = []family{
 	{"only those who may do so read, write and administer", []string{
-		"authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found",
-		"principal.builder.class", "create.topic.policy.class.name",
+		"authorizer.class.name", "principal.builder.class", "create.topic.policy.class.name",
 		"alter.config.policy.class.name"}},
 	{LogsIn, []string{
 		"sasl.enabled.mechanisms", "sasl.jaas.config", "sasl.mechanism.inter.broker.protocol",
@@ -51,11 +50,14 @@ var promised = []family{
 	{"a directory gets no new partitions", []string{"cordoned.log.dirs"}},
 }
 
+// StandardAuthorizer is the class of Kafka whose decisions are made here.
+const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
 // nothing are values that promise nothing although the table has no such default.
 var nothing = map[string]string{
-	"allow.everyone.if.no.acl.found": "true",
-	"quota.producer.default":         "9223372036854775807",
-	"quota.consumer.default":         "9223372036854775807",
+	"authorizer.class.name":  StandardAuthorizer,
+	"quota.producer.default": "9223372036854775807",
+	"quota.consumer.default": "9223372036854775807",
 }
 
 const anotherQuorum = "this broker is one of a cluster of several (which --peers makes)"

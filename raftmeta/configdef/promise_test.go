@@ -46,8 +46,7 @@ func TestStockFilesPromiseNothing(t *testing.T) {
 // Every name that is promised by some value, and by which not.
 func TestPromises(t *testing.T) {
 	for _, lines := range []string{
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-		"super.users=User:admin", "allow.everyone.if.no.acl.found=false",
+		"authorizer.class.name=a.B",
 		"principal.builder.class=a.B", "create.topic.policy.class.name=a.B",
 		"sasl.enabled.mechanisms=SCRAM-SHA-512", "sasl.jaas.config=x",
 		"listener.name.client.scram-sha-256.sasl.jaas.config=x", "connections.max.reauth.ms=5",
@@ -71,7 +70,7 @@ func TestPromises(t *testing.T) {
 		}
 	}
 	for _, lines := range []string{
-		"authorizer.class.name=", "super.users=", "allow.everyone.if.no.acl.found=TRUE",
+		"authorizer.class.name=", "authorizer.class.name=" + StandardAuthorizer,
 		"security.inter.broker.protocol=PLAINTEXT", "ssl.client.auth=none",
 		"sasl.enabled.mechanisms=GSSAPI", "connections.max.reauth.ms=0", "ssl.protocol=TLSv1.2",
 		"ssl.endpoint.identification.algorithm=", "ssl.keystore.type=PKCS12",

@@ -74,7 +74,7 @@ func FuzzParse(f *testing.F) {
 }
 
 // goneNames are those of the properties files of Kafka 0.10 to 3.9 that 4.3 does not have, and
-// those that only an authorizer or a reporter reads.
+// those that only a reporter reads.
 const goneNames = `
 	advertised.host.name advertised.port auto.include.jmx.reporter broker.id.generation.enable
 	control.plane.listener.name controlled.shutdown.max.retries
@@ -95,7 +95,7 @@ const goneNames = `
 	zookeeper.ssl.keystore.password zookeeper.ssl.keystore.type zookeeper.ssl.ocsp.enable
 	zookeeper.ssl.protocol zookeeper.ssl.truststore.location zookeeper.ssl.truststore.password
 	zookeeper.ssl.truststore.type zookeeper.sync.time.ms
-	super.users allow.everyone.if.no.acl.found metrics.jmx.include metrics.jmx.exclude`
+	metrics.jmx.include metrics.jmx.exclude`
 
 func TestNamesOfAllVersionsAreKnown(t *testing.T) {
 	for _, name := range strings.Fields(goneNames) {

@@ -111,8 +111,6 @@ var removed = map[string]string{
 	"group.share.enable":                      "it is a feature level",
 	"group.share.max.groups":                  "Kafka 4.3 does not have it",
 	"metadata.log.segment.min.bytes":          "Kafka 4.3 does not have it",
-	"allow.everyone.if.no.acl.found":          "there is no authorizer",
-	"super.users":                             "there is no authorizer",
 	"metrics.jmx.include":                     "there is no JMX",
 	"metrics.jmx.exclude":                     "there is no JMX",
 	"metrics.jmx.whitelist":                   "there is no JMX",

@@ -33,7 +33,7 @@ func (g *Group) State() string {
 }
 
 // answer fills in what a member is told of its tasks, and where those of others are.
-func (t *Turn) answer(r *Request, resp *Response, m *Member, moved bool) {
+func (t *Turn) answer(c Client, r *Request, resp *Response, m *Member, moved bool) {
 	g := t.g
 	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = m.ID, m.current().Epoch, t.HeartbeatInterval
 	if r.MemberEpoch == Join || moved {
@@ -48,13 +48,27 @@ func (t *Turn) answer(r *Request, resp *Response, m *Member, moved bool) {
 		resp.PartitionsByUserEndpoint = t.places(m)
 	}
 	if p := g.plan; p.status != ready {
-		t.Missing = p.missing
-		say(resp, p.status, "%s%s", p.detail, t.failures(p.missing))
+		say(resp, p.status, "%s%s", p.detail, t.create(c, p.missing))
 	}
 	if g.shutdownBy != "" {
 		say(resp, ShutDown, "Streams group member %s encountered a fatal error "+
 			"and requested a shutdown for the entire application.", g.shutdownBy)
 	}
+}
+
+// create asks for the missing topics, if the client may create all of them, and says what stands in the way.
+func (t *Turn) create(c Client, missing []record.TopicInfo) string {
+	var denied []string
+	for i := range missing {
+		if c.Creates != nil && !c.Creates(missing[i].Name) {
+			denied = append(denied, missing[i].Name)
+		}
+	}
+	if len(denied) > 0 {
+		return "; Unauthorized to CREATE on topics " + strings.Join(denied, ", ") + "."
+	}
+	t.Missing = missing
+	return t.failures(missing)
 }
 
 // failures says which topics could not be created.

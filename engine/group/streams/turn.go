@@ -14,6 +14,8 @@ import (
 type Client struct {
 	ID   string
 	Host string // as Java prints an InetAddress: "/127.0.0.1"
+	// Creates says whether it may have a topic created; nil: any.
+	Creates func(topic string) bool
 }
 
 // Options of one group, in milliseconds; the names in the comments are Kafka's.
