@@ -27,7 +27,7 @@ FUZZTIME ?= 10s
 
 .DEFAULT_GOAL := help
 .PHONY: cluster compat-cluster chaos-cluster bench-failover bench-cluster
-.PHONY: help build run test picture lint compat compat-frameworks race cover fuzz sim sim-replay mutants chaos txn-check diff-kafka corrupt soak bench-produce bench-fetch bench-e2e bench-txn bench-groups bench-cold bench-memory bench-steady bench-validation bench-partitions bench-restart bench-kafka bench-engines clean
+.PHONY: help build run test picture lint compat compat-frameworks race cover fuzz sim sim-replay mutants chaos txn-check diff-kafka acl-diff corrupt soak bench-produce bench-fetch bench-e2e bench-txn bench-groups bench-cold bench-memory bench-steady bench-validation bench-partitions bench-restart bench-kafka bench-engines clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9 -]+:.*## ' $(MAKEFILE_LIST) | \
@@ -107,6 +107,9 @@ txn-check: ## transactions while the broker is killed RUNS times, in each of the
 
 diff-kafka: build ## ask a real Apache Kafka anew what test/diff has recorded, and Millrace the same (PEER_ADDR=HOST:PORT: that Kafka)
 	go run ./test/diff -kafka $(or $(PEER_ADDR),start) -bin bin/millrace
+
+acl-diff: build ## a million sets of ACLs against Kafka's authorizer, and every API under every grant against a real Kafka
+	go run ./test/acldiff -bin bin/millrace
 
 corrupt: build ## N damages (flipped bits, cuts, losses) of data at rest: found, or harmless, never served
 	go run ./test/corrupt -n $(N) -bin bin/millrace
