@@ -193,7 +193,9 @@ func (e *epoll) tryPoll(p *pending) (int32, bool) {
 	}
 	pfd := unix.PollFd{Fd: p.fd, Events: pollMask}
 	e.calls++
-	n, _, errno := unix.RawSyscall(unix.SYS_POLL, uintptr(unsafe.Pointer(&pfd)), 1, 0)
+	var noWait unix.Timespec // for ppoll, since arm64 has no poll
+	n, _, errno := unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&pfd)), 1,
+		uintptr(unsafe.Pointer(&noWait)), 0, 0, 0)
 	switch {
 	case errno == unix.EINTR || errno == 0 && n == 0:
 		if st := e.known(p.fd); st != nil && errno == 0 {
