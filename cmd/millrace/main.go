@@ -23,5 +23,6 @@ func root() *cobra.Command {
 	cmd.AddCommand(serveCommand(), dump.Command(), importCommand(), recoverCommand(), doctor.Command())
 	cmd.AddCommand(append(access.Commands(), profiles.Command())...)
 	cli.AddVersion(cmd)
+	cmd.AddCommand(cli.ManCommand())
 	return cmd
 }

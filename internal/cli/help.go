@@ -58,17 +58,16 @@ func commandTables(cmd *cobra.Command) (tables []commandTable) {
 	return tables
 }
 
-// flagTable shows all flags of a command in one table, its parents' last.
-func flagTable(cmd *cobra.Command) string {
-	type line struct{ flag, usage string }
-	var lines []line
-	width := 0
+type flagLine struct{ flag, usage string }
+
+// flagLines describes all flags of a command, its parents' last.
+func flagLines(cmd *cobra.Command) (lines []flagLine) {
 	add := func(f *pflag.Flag) {
 		if f.Hidden {
 			return
 		}
 		kind, usage := placeholder(f)
-		l := line{flag: "    --" + f.Name, usage: usage}
+		l := flagLine{flag: "    --" + f.Name, usage: usage}
 		if f.Shorthand != "" {
 			l.flag = "-" + f.Shorthand + ", --" + f.Name
 		}
@@ -78,11 +77,18 @@ func flagTable(cmd *cobra.Command) string {
 		if d := strings.Trim(f.DefValue, "[]"); d != "" && d != "0" && d != "0s" && d != "-1" && d != "false" {
 			l.usage += fmt.Sprintf(" (default %s)", d)
 		}
-		width = max(width, utf8.RuneCountInString(l.flag))
 		lines = append(lines, l)
 	}
 	cmd.LocalFlags().VisitAll(add)
 	cmd.InheritedFlags().VisitAll(add)
+	return lines
+}
+
+func flagTable(cmd *cobra.Command) string {
+	lines, width := flagLines(cmd), 0
+	for _, l := range lines {
+		width = max(width, utf8.RuneCountInString(l.flag))
+	}
 	var b strings.Builder
 	for _, l := range lines {
 		usage := strings.ReplaceAll(l.usage, "\n", "\n"+strings.Repeat(" ", width+4))
