@@ -23,6 +23,8 @@ const (
 	exitUsage  = 2 // the command line or a file that it names is wrong; nothing was done
 	exitVoid   = 3 // the load ran, and the generator was too slow for its figures to mean anything
 	exitWrong  = 4 // verify: messages are missing, doubled, out of order or damaged
+
+	exitThreshold = 5 // the load was good, but a condition of --fail-if came true
 )
 
 // failure is an error with its exit code. Other errors come from reading the command line.
@@ -88,9 +90,11 @@ func rootCommand() *cobra.Command {
 count from the moment at which each message was due, so that a broker that stalls cannot hide it.
 
 Exit codes: 0 good; 1 the load failed, ended early or had errors (what was measured is kept);
-2 wrong options; 3 void: the generator itself was too slow; 4 verify found something wrong.`,
+2 wrong options; 3 void: the generator itself was too slow; 4 verify found something wrong;
+5 a condition of --fail-if came true.`,
 		Example: `  loadgen e2e --create --delete --rate 20k --duration 30s
   loadgen produce --rate max --size 1KiB --batch 64KiB --html report.html
+  loadgen produce --rate 20k --fail-if 'p99>5ms' --watch 127.0.0.1:8089
   loadgen run bench/scenarios/08-fixed-rate.yaml --broker-pid $(pidof millrace)`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -106,7 +110,7 @@ Exit codes: 0 good; 1 the load failed, ended early or had errors (what was measu
 	root.AddCommand(runCommand())
 	grouped(root, "result", mergeCommand(), reportCommand())
 	grouped(root, "plan", limitsCommand(), sweepCommand(), planCommand())
-	grouped(root, "", stubCommand())
+	grouped(root, "", stubCommand(), cli.ManCommand())
 	cli.AddVersion(root)
 	cli.AlignHelp(root)
 	root.CompletionOptions.HiddenDefaultCmd = true

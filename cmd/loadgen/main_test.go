@@ -44,6 +44,7 @@ func TestWrongCommandLines(t *testing.T) {
 		"produce now":                     `takes options only, not "now"`,
 		"produce --sise 5":                "unknown flag: --sise",
 		"produce --rate fast":             "want messages per second",
+		"produce --fail-if p99<5ms":       "what makes the run fail",
 		"produce --acks 2":                "want 0, 1 or all",
 		"produce --brokers nowhere":       `--brokers: "nowhere": want host:port`,
 		"produce --duration 5":            "want a time with its unit",

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +14,9 @@ import (
 	"millrace/loadgen/ledger"
 	"millrace/loadgen/limits"
 	"millrace/loadgen/result"
+	"millrace/loadgen/threshold"
 	"millrace/loadgen/view"
+	"millrace/loadgen/watch"
 	"millrace/loadgen/workload"
 
 	"github.com/spf13/cobra"
@@ -28,8 +31,11 @@ type output struct {
 	hlog  string
 	html  string
 	limit string
+	watch string
 
+	failIf   threshold.List
 	measured *limits.Limits
+	server   *watch.Server
 }
 
 func (o *output) add(cmd *cobra.Command) {
@@ -42,6 +48,21 @@ func (o *output) add(cmd *cobra.Command) {
 	f.StringVar(&o.limit, "limits", "", "say which share of the host's limits was reached: a `file` that "+
 		"loadgen limits wrote, or quick to measure them first (10 s, in this directory)")
 	f.StringVar(&o.html, "html", "", "write a report for a browser to this `file`")
+	f.Var(&o.failIf, "fail-if", "exit with 5 if this is true of the result: 'p99>5ms', 'e2e-max>1s', 'rate<100k'; "+
+		"repeatable")
+	f.StringVar(&o.watch, "watch", "", "serve a live page, and /metrics for Prometheus, at this `host:port`")
+}
+
+// listen starts o.server, if it is asked for.
+func (o *output) listen() (err error) {
+	if o.watch == "" {
+		return nil
+	}
+	if o.server, err = watch.Listen(o.watch); err != nil {
+		return misused("loadgen: %w", err)
+	}
+	fmt.Fprintf(os.Stderr, "watch it at http://%s/\n", o.server.Addr)
+	return nil
 }
 
 // check is of what would else fail when the load is over.
@@ -54,6 +75,10 @@ func (o *output) single(ctx context.Context, w *workload.Workload) error {
 	if err := o.check(); err != nil {
 		return err
 	}
+	if err := o.listen(); err != nil {
+		return err
+	}
+	defer o.server.Close()
 	r, err := o.run(ctx, w)
 	if r == nil {
 		return err
@@ -77,11 +102,16 @@ func (o *output) run(ctx context.Context, w *workload.Workload) (*result.Run, er
 		return nil, err
 	}
 	var observers []result.Observer
+	load := view.LiveOptions{Load: string(w.Mode), Client: w.Client,
+		Target: strings.Join(w.Brokers, ","), Rate: w.Rate.PerSecond, Reads: !w.Produces(),
+		Warmup: w.Warmup.Seconds(), Duration: w.Duration.Seconds()}
+	if o.server != nil {
+		o.server.Begin(cmp.Or(o.name, w.Name, load.Load), load)
+		observers = append(observers, o.server)
+	}
 	var live *view.Live
 	if !o.quiet {
-		live = view.NewLive(os.Stderr, view.LiveOptions{Load: string(w.Mode), Client: w.Client,
-			Target: strings.Join(w.Brokers, ","), Rate: w.Rate.PerSecond, Reads: !w.Produces(),
-			Warmup: w.Warmup.Seconds(), Duration: w.Duration.Seconds()})
+		live = view.NewLive(os.Stderr, load)
 		observers = append(observers, live)
 	}
 	r, err := loadgen.Run(ctx, w, observers...)
@@ -105,7 +135,13 @@ func (o *output) run(ctx context.Context, w *workload.Workload) (*result.Run, er
 	} else if printErr := view.Text(os.Stdout, r); printErr != nil {
 		return r, failed(printErr)
 	}
-	return r, verdict(r, err)
+	if err := verdict(r, err); err != nil {
+		return r, err
+	}
+	if err := o.failIf.Check(r); err != nil {
+		return r, &failure{exitThreshold, err}
+	}
+	return r, nil
 }
 
 // limits are those of the host, if they are asked for. Measured ones are kept for the next load.

@@ -78,6 +78,10 @@ func (s *scenarioRun) run(cmd *cobra.Command, args []string) error {
 	if !s.quiet && len(file.Loads) > 1 {
 		fmt.Fprintf(os.Stderr, "%d loads, about %v\n", len(file.Loads), takes(file).Round(time.Second))
 	}
+	if err := s.listen(); err != nil {
+		return err
+	}
+	defer s.server.Close()
 	return s.loads(cmd, file)
 }
 
@@ -144,6 +148,9 @@ func (s *scenarioRun) choose(file *workload.Scenario) error {
 	return nil
 }
 
+// severity orders exit codes: a scenario ends with the worst of its loads.
+var severity = []int{exitVoid, exitThreshold, exitWrong, exitUsage, exitFailed}
+
 func (s *scenarioRun) loads(cmd *cobra.Command, file *workload.Scenario) error {
 	reached := map[string]float64{}
 	var runs []*result.Run
@@ -175,7 +182,7 @@ func (s *scenarioRun) loads(cmd *cobra.Command, file *workload.Scenario) error {
 		if !errors.As(err, &f) {
 			return err
 		}
-		if code != exitFailed && f.code != exitVoid {
+		if slices.Index(severity, f.code) > slices.Index(severity, code) {
 			code = f.code
 		}
 		if cmd.Context().Err() != nil || f.code != exitVoid && !s.keepGoing {

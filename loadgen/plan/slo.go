@@ -89,14 +89,7 @@ func (o Objectives) missed(latencies map[result.Kind]result.Summary) string {
 		if !ok || s.Count == 0 {
 			return fmt.Sprintf("no %s latency was measured", x.Kind)
 		}
-		got, supported := s.At(x.Q)
-		if !supported {
-			got = s.Max
-			for i := len(s.Quantiles) - 1; i >= 0 && s.Quantiles[i].Q >= x.Q; i-- {
-				got = s.Quantiles[i].Micros
-			}
-		}
-		if got > x.Micros {
+		if got := s.AtMost(x.Q); got > x.Micros {
 			return fmt.Sprintf("%s is %s", x, time.Duration(got*1e3).Round(time.Microsecond))
 		}
 	}

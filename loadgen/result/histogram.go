@@ -84,6 +84,16 @@ func (s *Summary) At(q float64) (micros float64, ok bool) {
 	return 0, false
 }
 
+// AtMost is an upper bound of the quantile q: q itself, the next higher one that is told, or the maximum.
+func (s *Summary) AtMost(q float64) (micros float64) {
+	for _, x := range s.Quantiles {
+		if x.Q > q-1e-9 {
+			return x.Micros
+		}
+	}
+	return s.Max
+}
+
 // Encode writes a histogram as text: HdrHistogram V2, compressed, base64.
 func Encode(h *hdrhistogram.Histogram) string {
 	b, err := h.Encode(hdrhistogram.V2CompressedEncodingCookieBase)

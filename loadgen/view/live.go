@@ -68,7 +68,7 @@ func (l *Live) Interval(v result.Interval) {
 	}
 	if !l.header {
 		l.header = true
-		fmt.Fprintln(l.out, l.title())
+		fmt.Fprintln(l.out, l.o.title())
 	}
 	fmt.Fprintln(l.out, l.line(&v))
 }
@@ -124,21 +124,21 @@ func (l *Live) headline(v *result.Interval) (result.Kind, result.Window, bool) {
 	return kind, w, ok
 }
 
-func (l *Live) title() string {
+func (o *LiveOptions) title() string {
 	asked := "as many as go"
-	if l.o.Rate > 0 {
-		asked = round(scaled(l.o.Rate, "")) + " msg/s asked for"
+	if o.Rate > 0 {
+		asked = round(scaled(o.Rate, "")) + " msg/s asked for"
 	}
-	if l.o.Duration > 0 {
-		asked += ", for " + span(l.o.Duration)
+	if o.Duration > 0 {
+		asked += ", for " + span(o.Duration)
 	}
-	if l.o.Reads {
-		asked = "at most " + span(l.o.Duration)
+	if o.Reads {
+		asked = "at most " + span(o.Duration)
 	}
-	if l.o.Warmup > 0 {
-		asked += " after " + span(l.o.Warmup)
+	if o.Warmup > 0 {
+		asked += " after " + span(o.Warmup)
 	}
-	return plain(fmt.Sprintf("%s · %s client → %s · %s", l.o.Load, l.o.Client, l.o.Target, asked))
+	return plain(fmt.Sprintf("%s · %s client → %s · %s", o.Load, o.Client, o.Target, asked))
 }
 
 // left says how far the run is.
@@ -158,7 +158,7 @@ func (l *Live) block(v *result.Interval) []string {
 	s := l.screen
 	text, share := l.left(v)
 	width := min(l.screen.width()-1, 100)
-	title := l.title()
+	title := l.o.title()
 	gap := max(2, width-utf8.RuneCountInString(title)-utf8.RuneCountInString(text))
 	done := int(share * float64(width))
 	lines := []string{

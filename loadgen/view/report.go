@@ -38,6 +38,7 @@ type sheetOfPage struct {
 	Runs        []runPart
 	Campaign    *campaignPart
 	Made        string
+	Running     bool
 }
 
 // notice is what must be read before any figure (V2).

@@ -64,13 +64,13 @@
     return low > 0 && x - xs[low - 1] < xs[low] - x ? low - 1 : low;
   };
 
-  for (const plot of document.querySelectorAll(".plot")) {
+  const addTip = (plot) => {
     const text = plot.querySelector("script[type='application/json']");
     const area = plot.querySelector(".area");
-    if (!text || !area) continue;
+    if (!text || !area) return;
     const data = JSON.parse(text.textContent);
     const curves = (data.Curves || []).filter((c) => c.x && c.x.length);
-    if (!curves.length) continue;
+    if (!curves.length) return;
     const cross = area.querySelector(".cross");
     const hide = () => { tip.hidden = true; cross.style.display = "none"; };
 
@@ -110,5 +110,11 @@
     area.addEventListener("pointermove", tell);
     area.addEventListener("pointerdown", tell);
     area.addEventListener("pointerleave", hide);
-  }
+  };
+  const addTips = () => {
+    tip.hidden = true;
+    document.querySelectorAll(".plot").forEach(addTip);
+  };
+  addTips();
+  document.addEventListener("plots", addTips);
 })();

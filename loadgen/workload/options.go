@@ -173,13 +173,13 @@ func set(field any, text string) (err error) {
 			return errors.New("want true or false")
 		}
 	case *int:
-		n, err := parseCount(text)
+		n, err := ParseCount(text)
 		if err != nil || n != float64(int32(n)) || n < 0 {
 			return errors.New("want a number, 0 or more")
 		}
 		*v = int(n)
 	case *int64:
-		n, err := parseCount(text)
+		n, err := ParseCount(text)
 		if err != nil || n < 0 || n > 1e15 || n != float64(int64(n)) {
 			return errors.New("want a number, 0 or more, as 1000000, 1000k or 1M")
 		}
@@ -189,7 +189,7 @@ func set(field any, text string) (err error) {
 			return errors.New("want a number")
 		}
 	case *float64:
-		if *v, err = parseCount(text); err != nil || *v < 0 {
+		if *v, err = ParseCount(text); err != nil || *v < 0 {
 			return errors.New("want a number, 0 or more")
 		}
 	case *time.Duration:

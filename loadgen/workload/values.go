@@ -46,7 +46,7 @@ func ParseRate(text string) (Rate, error) {
 		}
 		return Rate{Share: v / 100, Of: strings.TrimSpace(name)}, nil
 	}
-	v, err := parseCount(text)
+	v, err := ParseCount(text)
 	if err != nil || v < 0 || v > 1e9 {
 		return Rate{}, errors.New("want messages per second, as 20000, 20k or 2M, or max")
 	}
@@ -61,8 +61,8 @@ var countUnits = []struct {
 	{"kB", 1e3}, {"KB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"TB", 1e12}, {"B", 1},
 }
 
-// parseCount reads a number with k, M or G behind it.
-func parseCount(text string) (float64, error) {
+// ParseCount reads a number with k, M or G behind it.
+func ParseCount(text string) (float64, error) {
 	for i, of := range []float64{1e3, 1e6, 1e9} {
 		if head, ok := strings.CutSuffix(text, []string{"k", "M", "G"}[i]); ok {
 			v, err := strconv.ParseFloat(strings.TrimSpace(head), 64)
@@ -90,7 +90,7 @@ func ParseBytes(text string) (int64, error) {
 			return wholeBytes(v*u.of, finite(v, err))
 		}
 	}
-	return wholeBytes(parseCount(text))
+	return wholeBytes(ParseCount(text))
 }
 
 func wholeBytes(v float64, err error) (int64, error) {
@@ -250,7 +250,7 @@ func ParseKeys(text string) (Keys, error) {
 	parts := strings.Split(text, ":")
 	k := Keys{Kind: parts[0]}
 	if len(parts) > 1 {
-		n, err := parseCount(parts[1])
+		n, err := ParseCount(parts[1])
 		if err != nil || n < 1 || n > 1e12 || n != math.Trunc(n) {
 			return Keys{}, wrong
 		}
