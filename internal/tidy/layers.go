@@ -61,7 +61,6 @@ var layers = []layer{
 		external: []string{franz, hdr, crc, proc, xsys},
 	},
 	{path: "loadgen/workload", project: []string{"internal/profile"}, external: []string{yaml}},
-	{path: "loadgen", project: []string{"protocol", "netio"}, external: []string{franz, hdr, crc, proc, xsys}},
 	{path: "loadgen/watch", project: []string{"loadgen"}, external: []string{hdr, "github.com/prometheus"}},
 	{
 		path: "cmd",
