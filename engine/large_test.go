@@ -106,8 +106,8 @@ func TestStalledLargeFramesGiveWay(t *testing.T) {
 	}
 }
 
-// A large frame that does not come on ends with its connection, and the log says why. Who
-// is slow, idle between frames, in the middle of a small frame, or not read by us stays.
+// A frame that does not come on ends with its connection, and the log says why. Who
+// is slow, idle between frames, or not read by us stays.
 func TestFloorOfProgress(t *testing.T) {
 	r := newRig(t, 1)
 	var log bytes.Buffer
@@ -125,10 +125,10 @@ func TestFloorOfProgress(t *testing.T) {
 		at += 32_768
 		r.feed(slow)
 	})
-	if !r.ends[stalled].shut {
+	if !r.ends[stalled].shut || !r.ends[small].shut {
 		t.Error("a request that does not come on holds its memory on")
 	}
-	for name, fd := range map[string]int32{"slow": slow, "small": small, "idle": idle} {
+	for name, fd := range map[string]int32{"slow": slow, "idle": idle} {
 		if r.ends[fd].shut {
 			t.Errorf("the %s one was closed", name)
 		}

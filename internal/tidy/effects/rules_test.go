@@ -17,6 +17,7 @@ var permitted = []struct{ who, what, why string }{
 	{"(*internal/arena.Pool).Grow", "golang.org/x/sys/unix.MremapPtr", "moves addresses in place of megabytes"},
 
 	{"internal/bulk.", "internal/bulk.", "loops in assembly, which only compute"},
+	{"engine/sasl/scram.sum", "a call of nobody knows whom: invoke h.Write", "of SHA-2 or of its HMAC"},
 
 	{"(*segment", "(*sync/atomic.", "what the shards of a directory share: a failed disk, files that may be used " +
 		"again. Whatever value it has at the moment is right, and a simulation runs one core at a time"},
