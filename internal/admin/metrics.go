@@ -50,6 +50,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	e.cores(snap.Cores)
 	e.apis(apiTotals(snap.Cores), recent)
 	e.kafka(snap)
+	e.tls(snap.TLS)
 	e.transactions(&snap.Transactions)
 	e.gauge("millrace_groups", "Consumer groups.", float64(len(snap.Groups)))
 	for _, f := range []family{lags(e, snap.Groups), groups(e, snap.Groups), topics(e, snap.Partitions),

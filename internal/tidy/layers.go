@@ -24,7 +24,7 @@ type layer struct {
 var base = []string{
 	"internal/arena", "internal/clock", "internal/logbuf", "internal/vfs", "internal/invariant", "internal/mutant",
 	"internal/heap", "internal/list", "internal/queue", "internal/spare", "internal/framed", "internal/parallel",
-	"internal/bulk", "internal/secret",
+	"internal/tlsio/stage", "internal/bulk", "internal/secret",
 }
 
 const (
@@ -50,7 +50,11 @@ var layers = []layer{
 	{path: "replication", project: []string{"protocol"}},
 	{path: "raftmeta", project: []string{"protocol"}, external: []string{crc}},
 	{path: "raftmeta/configdef", project: []string{"raftmeta", "protocol"}},
-	{path: "raftmeta/hraft", project: []string{"raftmeta", "protocol"}, external: []string{"github.com/hashicorp"}},
+	{path: "raftmeta/peerport", project: []string{"raftmeta", "protocol", "internal/tlsio"}},
+	{
+		path: "raftmeta/hraft", project: []string{"raftmeta", "protocol", "internal/tlsio"},
+		external: []string{"github.com/hashicorp"},
+	},
 	{
 		path:     "engine",
 		project:  []string{"replication", "raftmeta", "netio", "segment", "protocol", "internal/admin/status"},
@@ -66,7 +70,7 @@ var layers = []layer{
 		path: "cmd",
 		project: []string{
 			"engine", "loadgen", "bench", "raftmeta", "segment", "netio", "protocol", "internal/cli", "internal/admin",
-			"internal/kafkadir", "internal/profile", "internal/jaas", "internal/oauth",
+			"internal/kafkadir", "internal/profile", "internal/jaas", "internal/oauth", "internal/tlsio",
 		},
 		external: []string{"github.com/spf13/cobra", xsys},
 	},
@@ -85,6 +89,8 @@ var layers = []layer{
 	{path: "internal/queue"},
 	{path: "internal/spare"},
 	{path: "internal/bulk", external: []string{xsys}},
+	{path: "internal/tlsio", project: []string{"internal/admin/status"}},
+	{path: "internal/tlsio/keystore", external: []string{"software.sslmate.com", "github.com/pavlo-v-chernykh"}},
 	{path: "internal/framed"},
 	{path: "internal/secret"},
 	{path: "internal/parallel"},

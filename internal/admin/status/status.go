@@ -25,6 +25,7 @@ type Snapshot struct {
 	Groups     []Group     // sorted by name
 
 	Transactions Transactions
+	TLS          []TLS
 }
 
 // Transactions are those that this broker coordinates.
