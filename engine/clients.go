@@ -26,7 +26,9 @@ func (c *Core) newConns() *conn.Set {
 			c.changed.conns--
 			c.call(0, func(c *Core) { c.net.CountOut(host) })
 		},
-		After: func(at clock.Instant, fn func()) { c.timers.after(at, func(*Core) { fn() }) },
+		After:      func(at clock.Instant, fn func()) { c.timers.after(at, func(*Core) { fn() }) },
+		WorkCrypto: services{c}.WorkCrypto,
+		Secured:    c.secured,
 		Note: func(what, host, why string, figures ...any) {
 			c.seldom.Say(c.now.Mono, why, c.log.Warn, what, append([]any{"address", host, "why", why}, figures...)...)
 		},
@@ -37,7 +39,7 @@ func (c *Core) newAdmin(bound []Listener) *admin.Cluster {
 	return admin.New(services{c}, admin.Options{
 		Node: c.cfg.NodeID, Endpoints: endpoints(bound), Rules: &rules, Configs: c.configs, Chance: c.cfg.chance(c.id),
 		Log: c.log, FS: c.cfg.FS, Dirs: c.cfg.dirs(), AutoCreate: c.cfg.AutoCreate, MayDelete: c.cfg.DeleteTopicEnable,
-		Authorizes: c.cfg.Authorizer.On,
+		Authorizes: c.cfg.Authorizer.On, ReloadTLS: c.cfg.ReloadTLS,
 		Partitions: c.cfg.NumPartitions, Size: c.cfg.Cluster.Size, Internal: map[string]admin.InternalTopic{
 			admin.OffsetsTopic: {
 				Partitions: c.cfg.OffsetsPartitions, SegmentBytes: c.cfg.OffsetsSegmentBytes, Compression: "producer",
@@ -82,7 +84,8 @@ func (c *Core) accepted(d *netio.Completion) {
 	if n == nil {
 		return
 	}
-	n.Unknown = c.guarded[n.Listener]
+	l := &c.listeners[n.Listener]
+	n.Unknown, n.TLS = l.Encrypted() || l.Authenticates(), l.TLS
 	c.changed.conns++
 	c.outside(func() any {
 		n.Local, n.Host = c.addrs(n.Fd)

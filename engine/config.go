@@ -11,6 +11,7 @@ import (
 	"millrace/engine/sasl"
 	"millrace/internal/arena"
 	"millrace/internal/clock"
+	"millrace/internal/tlsio/stage"
 	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/raftmeta"
@@ -27,6 +28,7 @@ type Listener struct {
 	Protocol string // PLAINTEXT (or ""), SSL, SASL_PLAINTEXT or SASL_SSL
 
 	SASL *sasl.Listener // where it Authenticates
+	TLS  stage.Acceptor // of one that is encrypted
 }
 
 // Encrypted says whether its clients speak TLS.
@@ -94,6 +96,9 @@ type Config struct {
 	Clock    clock.Clock
 	FS       vfs.FS
 	Seed     uint64 // of session and member ids; 0 takes a random one
+
+	// ReloadTLS reads the certificates again, and may block; nil: there are none.
+	ReloadTLS func() error
 
 	// Failpoint is told each of Failpoints that a core has reached, when its turn is over; nil: nobody is.
 	Failpoint func(name string)

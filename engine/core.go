@@ -39,8 +39,8 @@ type Core struct {
 	txns       txnCoordinator
 	shares     shareTable // share groups
 
-	logins  *sasl.Server
-	guarded []bool // by listener: its connections begin without a principal
+	logins    *sasl.Server
+	listeners []Listener
 
 	member   membership
 	peers    *peer.Set // links to other brokers
@@ -72,7 +72,7 @@ type scratch struct {
 
 // newCore builds a core; link must follow before the first Step.
 func newCore(p parts) *Core {
-	c := &Core{id: p.id, pool: p.pool}
+	c := &Core{id: p.id, pool: p.pool, listeners: p.bound}
 	c.outer = outer{meta: p.quorum, addrs: p.addrs}
 	c.others, _ = p.quorum.(raftmeta.Peers)
 	c.member.self = raftmeta.Member{ID: p.cfg.NodeID, Epoch: p.epoch}

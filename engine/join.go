@@ -111,8 +111,8 @@ func (b *Broker) meetPeers() {
 	b.joined = make(chan struct{})
 	b.cores[0].member.joined = func() { close(b.joined) }
 	b.cores[0].inbox.Post((*Core).heartbeatNow)
-	b.others.Accept(func(from protocol.NodeID, r raftmeta.Route, fd int32) {
-		b.cores[uint32(r.To)%uint32(b.cfg.Journals)].inbox.Post(func(c *Core) { c.dialled(from, r, fd) })
+	b.others.Accept(func(from protocol.NodeID, r raftmeta.Route, s raftmeta.Socket) {
+		b.cores[uint32(r.To)%uint32(b.cfg.Journals)].inbox.Post(func(c *Core) { c.dialled(from, r, s) })
 	})
 }
 

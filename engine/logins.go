@@ -21,7 +21,6 @@ func (c *Core) initLogins(bound []Listener) {
 	listeners := make([]*sasl.Listener, len(bound))
 	for i, l := range bound {
 		listeners[i] = l.SASL
-		c.guarded = append(c.guarded, l.Encrypted() || l.Authenticates())
 	}
 	c.logins = sasl.New(services{c}, &c.requests, listeners, c.cfg.chance(chanceOfLogins+c.id))
 }

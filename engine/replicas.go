@@ -35,20 +35,20 @@ func (c *Core) initReplicas() {
 	}, services{c})
 }
 
-func (c *Core) dial(to protocol.NodeID, r raftmeta.Route, then func(fd int32)) {
+func (c *Core) dial(to protocol.NodeID, r raftmeta.Route, then func(raftmeta.Socket)) {
 	c.tell(func() {
-		c.others.Dial(to, r, func(fd int32, err error) {
+		c.others.Dial(to, r, func(s raftmeta.Socket, err error) {
 			if err != nil {
-				fd = -1
+				s.Fd = -1
 			}
-			c.inbox.Post(func(*Core) { then(fd) })
+			c.inbox.Post(func(*Core) { then(s) })
 		})
 	})
 }
 
 // dialled takes a socket from a core of another broker.
-func (c *Core) dialled(from protocol.NodeID, r raftmeta.Route, fd int32) {
-	c.peers.Adopt(from, r, fd, func(l *peer.Link) peer.Handler {
+func (c *Core) dialled(from protocol.NodeID, r raftmeta.Route, s raftmeta.Socket) {
+	c.peers.Adopt(from, r, s, func(l *peer.Link) peer.Handler {
 		if r.Calls {
 			return peer.Callee{Link: l, Serve: c.called}
 		}

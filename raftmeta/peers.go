@@ -3,6 +3,7 @@ package raftmeta
 import (
 	"time"
 
+	"millrace/internal/tlsio/stage"
 	"millrace/protocol"
 )
 
@@ -19,11 +20,17 @@ type Peers interface {
 	// SetVoter promotes or demotes a member. No directory stands for the one that the node has.
 	SetVoter(node protocol.NodeID, directory [16]byte, votes bool, done func(Item))
 	// Dial connects to a core of another broker. done owns the socket, which does not block.
-	Dial(to protocol.NodeID, r Route, done func(fd int32, err error))
+	Dial(to protocol.NodeID, r Route, done func(s Socket, err error))
 	// Accept has take called with what others dial, from now on.
-	Accept(take func(from protocol.NodeID, r Route, fd int32))
+	Accept(take func(from protocol.NodeID, r Route, s Socket))
 	// Figures are this member's own view.
 	Figures() QuorumFigures
+}
+
+// Socket is a connection to a core of another broker, after the greeting.
+type Socket struct {
+	Fd  int32
+	TLS stage.Records // nil: plaintext
 }
 
 // Route is what a connection between two brokers' cores is for.

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,7 +22,9 @@ func (k *Cluster) AlterConfigs(rq *request.Request, req *kmsg.AlterConfigsReques
 	k.alter(&a, func(i int) (raftmeta.ResourceEdits, raftmeta.Item) {
 		var list []configdef.Wanted
 		for _, e := range req.Resources[i].Configs {
-			list = append(list, configdef.Wanted{Name: e.Name, Value: e.Value})
+			if w := (configdef.Wanted{Name: e.Name, Value: e.Value}); !k.reloads(&a, i, w) {
+				list = append(list, w)
+			}
 		}
 		return k.Configs.PlanReplace(k.core.Image(), a.resources[i], list)
 	}, func() {
@@ -56,7 +59,10 @@ func (k *Cluster) IncrementalAlterConfigs(rq *request.Request, req *kmsg.Increme
 		}
 		var list []configdef.Alter
 		for _, e := range r.Configs {
-			list = append(list, configdef.Alter{Op: int8(e.Op), Wanted: configdef.Wanted{Name: e.Name, Value: e.Value}})
+			w := configdef.Wanted{Name: e.Name, Value: e.Value}
+			if e.Op != kmsg.IncrementalAlterConfigOpSet || !k.reloads(&a, i, w) {
+				list = append(list, configdef.Alter{Op: int8(e.Op), Wanted: w})
+			}
 		}
 		return k.Configs.PlanAlter(k.core.Image(), a.resources[i], list)
 	}, func() {
@@ -83,7 +89,17 @@ type alteration struct {
 	resources    []raftmeta.Resource
 	items        []raftmeta.Item // what becomes of each
 	validateOnly bool
-	loggers      bool // it may change levels of the log
+	loggers      bool           // it may change levels of the log
+	reload       *raftmeta.Item // of this broker, if it is to read its certificates again
+}
+
+// reloads takes a value that is no change but the wish for that.
+func (k *Cluster) reloads(a *alteration, i int, w configdef.Wanted) bool {
+	if k.ReloadTLS == nil || !k.Configs.Reloads(a.resources[i], w) {
+		return false
+	}
+	a.reload = &a.items[i]
+	return true
 }
 
 // alter judges the change of each resource by plan, and has those agreed on that are good.
@@ -104,9 +120,21 @@ func (k *Cluster) alter(a *alteration, plan func(i int) (raftmeta.ResourceEdits,
 			cmd.Resources, at = append(cmd.Resources, edits), append(at, i)
 		}
 	}
-	k.decide(cmd, len(at), a.validateOnly, func(_ *raftmeta.Image, i int, it raftmeta.Item) {
-		a.items[at[i]] = it
-	}, answer)
+	decide := func(failed any) {
+		if err, ok := failed.(error); ok {
+			*a.reload = raftmeta.Item{Code: protocol.InvalidRequest, Message: err.Error()}
+			i := slices.IndexFunc(at, func(i int) bool { return &a.items[i] == a.reload })
+			cmd.Resources, at = slices.Delete(cmd.Resources, i, i+1), slices.Delete(at, i, i+1)
+		}
+		k.decide(cmd, len(at), a.validateOnly, func(_ *raftmeta.Image, i int, it raftmeta.Item) {
+			a.items[at[i]] = it
+		}, answer)
+	}
+	if a.reload == nil || a.reload.Code != protocol.None || a.validateOnly {
+		decide(nil)
+		return
+	}
+	k.core.Work(func() any { return k.ReloadTLS() }, decide)
 }
 
 // refusal is what stands in the way before values are looked at.

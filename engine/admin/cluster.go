@@ -64,6 +64,7 @@ type Options struct {
 	Configs    *configdef.Resolver
 	Chance     *rand.ChaCha8 // of topic ids
 	Log        *logbuf.Buffer
+	ReloadTLS  func() error // may block; nil: there is no TLS
 	FS         vfs.FS
 	Dirs       []string // log.dirs
 	AutoCreate bool     // auto.create.topics.enable

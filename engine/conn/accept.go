@@ -6,6 +6,7 @@ import (
 	"syscall"
 
 	"millrace/internal/clock"
+	"millrace/internal/tlsio/stage"
 	"millrace/netio"
 )
 
@@ -69,6 +70,8 @@ type Newcomer struct {
 	Fd, Listener int32
 	Local, Host  string // the address that it connected to, and its own, without port
 	Unknown      bool   // it has no principal until Set.Authenticated
+
+	TLS stage.Acceptor // of its listener; nil: plaintext
 }
 
 // Accepted takes a new socket from a listener of this core; nil: it had an error instead. Whoever

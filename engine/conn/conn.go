@@ -3,6 +3,7 @@ package conn
 import (
 	"iter"
 
+	"millrace/engine/tlsbuf"
 	"millrace/internal/clock"
 	"millrace/internal/heap"
 	"millrace/netio"
@@ -29,7 +30,8 @@ type Conn struct {
 	ready     bool // in Set.ready
 	unsent    bool // in Set.unsent
 	session   *Session
-	stage     Stage // nil: the socket carries the client's bytes as they are
+	tls       *tlsbuf.Stream // nil: the socket carries the client's bytes as they are
+	handshake *handshake     // nil once it is over
 	lastUsed  clock.Instant
 
 	in    input
@@ -133,6 +135,9 @@ func (s *Set) Adopt(n *Newcomer) {
 		s.welcome(cn)
 	}
 	s.core.Stats.Accepted++
+	if n.TLS != nil {
+		s.secure(cn, n.TLS)
+	}
 	s.serveSoon(cn)
 	s.armIdleCheck()
 }
@@ -148,6 +153,9 @@ func (s *Set) HangUp(cn *Conn) {
 	s.guests.remove(cn)
 	s.deadlines.Remove(&cn.deadline)
 	cn.Login = nil
+	if cn.tls != nil {
+		s.closeTLS(cn)
+	}
 	if cn.in.op != opNone || cn.out.busy() {
 		s.cut(cn)
 	}
@@ -172,6 +180,10 @@ func (s *Set) reap(cn *Conn) {
 	cn.due.head = cn.due.tail
 	s.giveBack(cn)
 	s.dropInput(cn)
+	if cn.tls != nil {
+		cn.tls.Release()
+		cn.tls = nil
+	}
 	clear(cn.out.pieces)
 	cn.out.pieces = cn.out.pieces[:0]
 	s.close(cn.fd)

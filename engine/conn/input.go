@@ -40,7 +40,6 @@ const (
 // input is what a connection has received and not served: buf.Mem[rd:wr].
 type input struct {
 	op       inputOp
-	more     bool // the stage has more
 	producer bool // it has sent Produce: not read while storage is behind
 
 	buf    *arena.Buf
@@ -71,6 +70,9 @@ func (s *Set) Read(cn *Conn, behind bool) (ended bool) {
 	case cn.phase == phaseEnded:
 		s.endWhenAnswered(cn)
 		return cn.open()
+	case cn.handshake != nil:
+		s.readHandshake(cn)
+		return false
 	case in.producer && behind:
 		s.pause(cn, PauseStorage)
 		return false
@@ -82,13 +84,8 @@ func (s *Set) Read(cn *Conn, behind bool) (ended bool) {
 		}
 		return false
 	}
-	if in.more {
-		in.wr += s.opened(cn, 0)
-		s.serveSoon(cn)
-		return false
-	}
 	op := netio.Op{Kind: netio.OpRecv, Fd: cn.fd, Tag: cn.tag(TagRecv), Mem: in.buf.Mem[in.wr:]}
-	if missing := in.need - (in.wr - in.rd); in.need > 0 && missing >= waitAllFrom && cn.stage == nil {
+	if missing := in.need - (in.wr - in.rd); in.need > 0 && missing >= waitAllFrom {
 		op.Mem = op.Mem[:min(missing, len(op.Mem), in.piece)]
 		op.Flags = netio.WaitAll
 	} else if in.wr == 0 && in.frame > waitAllFrom && in.frame < len(op.Mem) {
@@ -97,6 +94,10 @@ func (s *Set) Read(cn *Conn, behind bool) (ended bool) {
 		op.Mem = op.Mem[:in.frame]
 	} else if in.wr == in.rd && cn.due.count() == 1 {
 		op.Flags = netio.Drained // its client likely waits for the answer
+	}
+	if cn.tls != nil {
+		s.readSealed(cn, op)
+		return false
 	}
 	in.op = opRecv
 	s.op(op)
@@ -127,6 +128,9 @@ func (s *Set) Received(d *netio.Completion) *Conn {
 	if cn.phase == phaseClosing {
 		s.reap(cn)
 		return nil
+	}
+	if cn.tls != nil && was != opPoll {
+		cn.tls.Received(int(d.Res))
 	}
 	switch {
 	case was == opCancelled && d.Res == -int32(syscall.ECANCELED):
@@ -160,11 +164,13 @@ func (s *Set) took(cn *Conn, n int) {
 	cn.lastUsed = s.now
 	cn.large.came += n
 	s.core.Stats.Copied.Received += uint64(n)
-	if cn.stage != nil {
-		if n = s.opened(cn, n); !cn.open() {
-			return
-		}
+	if cn.tls == nil {
+		in.filled(n)
 	}
+}
+
+// filled notes n more bytes of frames.
+func (in *input) filled(n int) {
 	in.wr += n
 	if in.wr == len(in.buf.Mem) && in.size < inputMax {
 		in.size *= 2

@@ -97,7 +97,9 @@ func (l *largeFrames) end(s *Set, cn *Conn) {
 // something to read: who sends nothing is not held up by us.
 func (s *Set) waitForLarge(cn *Conn) {
 	s.pause(cn, PauseLarge)
-	s.poll(cn)
+	if cn.tls == nil || !cn.tls.Pending() { // else there is, and perhaps not in the socket
+		s.poll(cn)
+	}
 }
 
 // largest is the size of the largest frame under way.

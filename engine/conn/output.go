@@ -26,9 +26,7 @@ type output struct {
 	sentOf  int         // bytes of the head response that are out already
 	lent    int         // sends that are out, but the kernel still has their memory
 	copies  int         // the last so many sends were to be without a copy, and were not
-
-	wire  []netio.Vec // what the stage has made of plain bytes, as far as it is not out
-	plain int
+	starved bool        // it waits for memory to encrypt into
 
 	went   int           // bytes since the last check
 	unread clock.Instant // for so long the client has read next to nothing of what is sent
@@ -36,6 +34,13 @@ type output struct {
 
 // busy says whether the client has yet to take something.
 func (out *output) busy() bool { return out.sending || out.lent > 0 }
+
+func (s *Set) sendSoon(cn *Conn) {
+	if !cn.unsent {
+		cn.unsent = true
+		s.unsent = append(s.unsent, cn)
+	}
+}
 
 // Flush starts one send for every connection that has responses in order.
 func (s *Set) Flush() {
@@ -56,6 +61,10 @@ func (s *Set) send(cn *Conn) {
 		s.lineUp(cn)
 		out.left = out.pieces
 	}
+	if cn.tls != nil {
+		s.sendSealed(cn)
+		return
+	}
 	left := out.left
 	if len(left) == 0 {
 		return
@@ -72,10 +81,7 @@ func (s *Set) send(cn *Conn) {
 		}
 	}
 	op := netio.Op{Kind: netio.OpSend, Fd: cn.fd, Tag: cn.tag(TagSend), Vec: left}
-	switch {
-	case cn.stage != nil:
-		op.Vec = out.seal(cn.stage, left)
-	case out.copies < copiesMost && cn.due.held == cn.due.head: // so that those before come free
+	if out.copies < copiesMost && cn.due.held == cn.due.head { // so that those before come free
 		op.Flags = netio.ZeroCopy
 	}
 	out.sending = true
@@ -165,8 +171,8 @@ func (s *Set) Sent(d *netio.Completion) {
 	}
 	cn.lastUsed = s.now
 	out.went += n
-	if cn.stage != nil {
-		n = out.unseal(n)
+	if cn.tls != nil {
+		n = cn.tls.Sent(n)
 	}
 	out.left = advance(out.left, n)
 	out.sentOf += n

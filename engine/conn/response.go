@@ -123,10 +123,7 @@ func (s *Set) done(cn *Conn, r *response, state responseState) {
 	if r.key == protocol.Fetch {
 		cn.due.fetching = false
 	}
-	if !cn.unsent {
-		cn.unsent = true
-		s.unsent = append(s.unsent, cn)
-	}
+	s.sendSoon(cn)
 	s.look(cn)
 }
 

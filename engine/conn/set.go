@@ -3,11 +3,13 @@ package conn
 import (
 	"time"
 
+	"millrace/engine/tlsbuf"
 	"millrace/internal/admin/status"
 	"millrace/internal/arena"
 	"millrace/internal/clock"
 	"millrace/internal/heap"
 	"millrace/internal/queue"
+	"millrace/internal/tlsio/stage"
 	"millrace/netio"
 	"millrace/protocol"
 )
@@ -42,6 +44,9 @@ type Core struct {
 	Gone  func(host string)
 	After func(at clock.Instant, fn func())
 	Note  func(what, host, why string, figures ...any) // a line of the log, at a limited rate
+
+	WorkCrypto func(run func() any, then func(v any)) // on a helper
+	Secured    func(cn *Conn, last stage.Flight)      // a TLS handshake has ended, either way
 }
 
 // Set is the connections of one core.
@@ -72,10 +77,17 @@ type Set struct {
 	large     largeFrames
 	frame     Frame // that is being served
 	admission admission
+
+	sealed     tlsbuf.Buffers
+	handshakes handshakes
 }
 
 // New makes an empty set.
-func New(c Core) *Set { return &Set{core: c, admission: admission{byHost: make(map[string]int)}} }
+func New(c Core) *Set {
+	s := &Set{core: c, admission: admission{byHost: make(map[string]int)}}
+	s.sealed = tlsbuf.Buffers{Pool: c.Pool, Get: s.memory}
+	return s
+}
 
 // Begin starts a turn.
 func (s *Set) Begin(now clock.Instant) {
@@ -141,7 +153,7 @@ func (s *Set) Released() []any {
 // Figures is what a core's connections hold.
 type Figures struct {
 	Live, Waiting       int   // connections; those that are not read because memory or storage is short
-	Received, Responses int64 // bytes of small receive buffers, and of responses
+	Received, Responses int64 // bytes of small receive buffers and those of TLS, and of responses
 	Large, LargeWaiting int   // connections in the middle of a large frame; those of them that wait
 	LargeBytes          int64 // of their buffers
 	Guests              int   // connections that have not authenticated
@@ -151,7 +163,7 @@ type Figures struct {
 // Figures counts.
 func (s *Set) Figures() Figures {
 	f := Figures{
-		Live: s.live, Waiting: len(s.waiting), Received: s.received, Responses: s.responses,
+		Live: s.live, Waiting: len(s.waiting), Received: s.received + s.sealed.Held(), Responses: s.responses,
 		LargeWaiting: s.large.waiting, LargeBytes: s.large.held, Guests: s.guests.count, GuestBytes: s.guests.bytes,
 	}
 	for cn := s.large.first; cn != nil; cn = cn.large.next {

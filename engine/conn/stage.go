@@ -1,48 +1,99 @@
 package conn
 
-import "millrace/netio"
+import (
+	"io"
 
-// Stage is what the bytes of a connection pass between its socket and its frames. Plaintext
-// has none: requests are parsed where they were received, and records are sent from where they
-// lie. docs/decisions/0017-connections.md says how TLS fits.
-type Stage interface {
-	// Open takes the n bytes at the front of mem, which came from the socket, and puts the
-	// client's bytes there. What is not whole yet it keeps, and what mem has no room for: more
-	// says that a call with n = 0 brings that.
-	Open(mem []byte, n int) (plain int, more bool, err error)
-	// Seal returns what is to be sent for the pieces. It is valid until the next call.
-	Seal(pieces []netio.Vec) []netio.Vec
-}
+	"millrace/engine/tlsbuf"
+	"millrace/internal/arena"
+	"millrace/internal/clock"
+	"millrace/internal/tlsio/stage"
+	"millrace/netio"
+)
 
-// opened has a stage open n bytes behind the last ones; it returns how many came of them.
-func (s *Set) opened(cn *Conn, n int) int {
+// On a TLS listener the bytes of a connection pass a stage between its socket and its frames. Plaintext has none:
+// requests are parsed where they were received, and records are sent from where they lie.
+
+// sealRetry is how soon a connection that found no memory to encrypt into tries again.
+const sealRetry = clock.Instant(2_000_000)
+
+// readSealed stands in for a receive into op.Mem: it decrypts into that what has come, or else receives more.
+func (s *Set) readSealed(cn *Conn, op netio.Op) {
 	in := &cn.in
-	plain, more, err := cn.stage.Open(in.buf.Mem[in.wr:], n)
-	if err != nil {
-		s.badFrame(cn, err.Error())
-		return 0
+	if cn.tls.Pending() && s.open(cn, op.Mem) {
+		s.serveSoon(cn)
+		return
 	}
-	in.more = more
-	return plain
+	most := tlsbuf.MaxBuffer
+	if cn.session.Principal == "" {
+		most = arena.MinSize
+	}
+	// So much is sure to come, whatever the record layer has of an unfinished record.
+	sure := min(in.need-(in.wr-in.rd)-stage.MaxRecord, in.piece)
+	if op.Mem = cn.tls.Room(sure, most); op.Mem == nil {
+		s.pause(cn, PauseMemory)
+		return
+	}
+	if op.Flags &^= netio.WaitAll; sure >= waitAllFrom {
+		op.Mem, op.Flags = op.Mem[:min(sure, len(op.Mem))], netio.WaitAll
+	}
+	in.op = opRecv
+	s.op(op)
 }
 
-// seal is what is sent for pieces, as far as it is not out.
-func (out *output) seal(stage Stage, pieces []netio.Vec) []netio.Vec {
-	if len(out.wire) == 0 {
-		for _, p := range pieces {
-			out.plain += int(p.Len)
+// open decrypts, and says whether anything has come of it.
+func (s *Set) open(cn *Conn, dst []byte) bool {
+	n, err := cn.tls.Open(dst)
+	cn.in.filled(n)
+	switch {
+	case err == io.EOF:
+		cn.phase = phaseEnded
+	case err != nil:
+		s.badFrame(cn, "a TLS record cannot be read", "error", err.Error())
+	case cn.tls.Unsent():
+		s.sendSoon(cn)
+	}
+	return n > 0 || err != nil
+}
+
+// sendSealed sends what the stage has, and a beginning of the responses that are lined up.
+func (s *Set) sendSealed(cn *Conn) {
+	if len(cn.out.left) == 0 && !cn.tls.Unsent() || cn.out.starved {
+		return
+	}
+	switch wire, err := cn.tls.Seal(cn.out.left); {
+	case err != nil:
+		s.dismiss(cn, err.Error())
+	case wire == nil:
+		cn.out.starved = true
+		s.later(cn, sealRetry, func() {
+			cn.out.starved = false
+			s.sendSoon(cn)
+		})
+	default:
+		s.sendWire(cn, wire)
+	}
+}
+
+func (s *Set) sendWire(cn *Conn, wire []byte) {
+	cn.out.sending = true
+	s.op(netio.Op{Kind: netio.OpSend, Fd: cn.fd, Tag: cn.tag(TagSend), Mem: wire})
+}
+
+// later runs fn after a pause, unless the connection is over by then.
+func (s *Set) later(cn *Conn, pause clock.Instant, fn func()) {
+	to := Ref{cn.slot, cn.gen, 0}
+	s.core.After(s.now+pause, func() {
+		if s.Find(to) != nil {
+			fn()
 		}
-		out.wire = stage.Seal(pieces)
-	}
-	return out.wire
+	})
 }
 
-// unseal is how many of the client's bytes are out with n more of the socket's: those that
-// were sealed together count when all of them are.
-func (out *output) unseal(n int) int {
-	if out.wire = advance(out.wire, n); len(out.wire) > 0 {
-		return 0
+// closeTLS comes before the shutdown. Nobody waits for close_notify: it goes out if the socket has room for it.
+func (s *Set) closeTLS(cn *Conn) {
+	if cn.handshake != nil {
+		s.abandon(cn)
+	} else if wire := cn.tls.Last(); wire != nil {
+		s.sendWire(cn, wire)
 	}
-	n, out.plain = out.plain, 0
-	return n
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"unsafe"
 
+	"millrace/engine/tlsbuf"
 	"millrace/internal/arena"
 	"millrace/internal/bulk"
 	"millrace/internal/clock"
@@ -28,7 +29,8 @@ type Link struct {
 	handler  Handler
 	route    raftmeta.Route
 	slot     int
-	fd       int32 // −1: it is being dialled
+	fd       int32          // −1: it is being dialled
+	tls      *tlsbuf.Stream // nil: plaintext
 	in       input
 	out      output
 	heard    clock.Instant
@@ -58,6 +60,7 @@ type output struct {
 	vec    []netio.Vec
 	at     int
 	bufs   []*arena.Buf
+	err    error // of encrypting
 	flying bool
 }
 
@@ -80,7 +83,8 @@ const (
 
 var le = binary.LittleEndian
 
-func (l *Link) connected(fd int32) {
+func (l *Link) connected(k raftmeta.Socket) {
+	fd := k.Fd
 	if fd >= 0 && (l.closed || l.set.stopped) {
 		l.set.op(netio.Op{Kind: netio.OpClose, Fd: fd})
 		fd = -1
@@ -88,6 +92,10 @@ func (l *Link) connected(fd int32) {
 	if l.fd, l.heard = fd, l.set.now; fd < 0 {
 		l.Close()
 		return
+	}
+	if k.TLS != nil {
+		l.tls = tlsbuf.New(&l.set.sealed)
+		l.tls.Establish(k.TLS)
 	}
 	l.deliver()
 	l.wantSend()
@@ -152,9 +160,27 @@ func (l *Link) send() {
 	if l.closed || l.fd < 0 || o.flying || len(o.vec) == 0 && !l.lineUp() {
 		return
 	}
+	if l.tls != nil {
+		l.sendSealed()
+		return
+	}
 	o.flying = true
 	vec := o.vec[o.at:min(o.at+netio.MaxVec, len(o.vec))]
 	l.set.op(netio.Op{Kind: netio.OpSend, Fd: l.fd, Tag: l.tag(opSend), Vec: vec})
+}
+
+// sendSealed leaves a link that has failed to the next turn: its handler may send, and this one's sends are over.
+func (l *Link) sendSealed() {
+	o := &l.out
+	var wire []byte
+	if o.err == nil {
+		wire, o.err = l.tls.Seal(o.vec[o.at:])
+	}
+	if o.flying = wire != nil; !o.flying {
+		l.hold()
+		return
+	}
+	l.set.op(netio.Op{Kind: netio.OpSend, Fd: l.fd, Tag: l.tag(opSend), Mem: wire})
 }
 
 func (l *Link) lineUp() bool {
@@ -186,6 +212,9 @@ func (l *Link) lineUp() bool {
 func (l *Link) sent(n int) {
 	o := &l.out
 	l.set.Sent += uint64(n)
+	if l.tls != nil {
+		n = l.tls.Sent(n)
+	}
 	for ; n > 0 && uint64(n) >= o.vec[o.at].Len; o.at++ {
 		n -= int(o.vec[o.at].Len)
 	}
@@ -208,11 +237,18 @@ func (l *Link) letGo() {
 }
 
 func (l *Link) received(n int) {
-	in := &l.in
 	l.set.Received += uint64(n)
-	in.to += n
-	l.heard, in.filled = l.set.now, in.to == len(in.buf.Mem)
+	if l.heard = l.set.now; l.tls != nil {
+		l.tls.Received(n)
+	} else {
+		l.in.took(n)
+	}
 	l.deliver()
+}
+
+func (in *input) took(n int) {
+	in.to += n
+	in.filled = in.to == len(in.buf.Mem)
 }
 
 // deliver hands on the messages that are whole, and receives more.
@@ -221,8 +257,10 @@ func (l *Link) received(n int) {
 func (l *Link) deliver() {
 	for in := &l.in; !l.closed && !in.flying; {
 		if in.to-in.from < headerSize {
-			l.receive(headerSize)
-			return
+			if !l.receive(headerSize) {
+				return
+			}
+			continue
 		}
 		b := in.buf.Mem[in.from:in.to]
 		head := headerSize + int(le.Uint32(b[4:]))
@@ -231,8 +269,9 @@ func (l *Link) deliver() {
 		case int64(size) > l.set.o.Pool.Budget()/3:
 			l.Fail("a message is too large for memory.bytes")
 		case len(b) < size:
-			l.receive(size)
-			return
+			if !l.receive(size) {
+				return
+			}
 		case le.Uint32(b) != bulk.CRC(0, b[4:head]):
 			l.Fail("a message is damaged")
 		default:
@@ -248,8 +287,8 @@ func (l *Link) deliver() {
 	}
 }
 
-// receive asks for more of a message that has so many bytes at least.
-func (l *Link) receive(size int) {
+// receive asks for more of a message that has so many bytes at least. False: there is no memory for it.
+func (l *Link) receive(size int) bool {
 	in, pool := &l.in, l.set.o.Pool
 	var begun []byte
 	have, want := 0, max(size+headerSize, inputLeast)
@@ -264,7 +303,7 @@ func (l *Link) receive(size int) {
 		if b == nil {
 			in.filled = false
 			l.hold()
-			return
+			return false
 		}
 		if copy(b.Mem, begun); in.buf != nil {
 			pool.Release(in.buf)
@@ -273,14 +312,30 @@ func (l *Link) receive(size int) {
 	} else if in.from > 0 {
 		copy(in.buf.Mem, begun)
 	}
-	in.from, in.to, in.flying = 0, len(begun), true
+	in.from, in.to = 0, len(begun)
 	op := netio.Op{Kind: netio.OpRecv, Fd: l.fd, Tag: l.tag(opRecv), Mem: in.buf.Mem[in.to:]}
 	if size >= largeFrom {
 		op.Mem = in.buf.Mem[in.to : size+headerSize]
 	} else if in.to == 0 {
 		op.Flags = netio.Drained
 	}
+	switch {
+	case l.tls == nil:
+	case l.tls.Pending():
+		n, err := l.tls.Open(op.Mem)
+		if in.took(n); err != nil {
+			l.Fail("a TLS record cannot be read")
+		}
+		return true
+	default:
+		if op.Mem = l.tls.Room(size-in.to, tlsbuf.MaxBuffer); op.Mem == nil {
+			l.hold()
+			return false
+		}
+	}
+	in.flying = true
 	l.set.op(op)
+	return true
 }
 
 // Fail closes a link and says why.
@@ -315,7 +370,9 @@ func (l *Link) release() {
 	if l.in.buf != nil {
 		l.out.bufs = append(l.out.bufs, l.in.buf)
 	}
-	l.letGo()
+	if l.letGo(); l.tls != nil {
+		l.tls.Release()
+	}
 	if l.fd >= 0 {
 		l.set.op(netio.Op{Kind: netio.OpClose, Fd: l.fd})
 	}

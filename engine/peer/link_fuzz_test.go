@@ -36,7 +36,7 @@ func newEnd(t *testing.T) *end {
 	e := &end{pool: arena.New(8 << 20)}
 	s := New(Options{Pool: e.pool, Ops: &e.ops, Tag: 1, Silence: time.Second, Yield: func(int) bool { return false },
 		Warn: func(protocol.NodeID, string) {}})
-	s.Adopt(1, raftmeta.Route{}, 3, func(l *Link) Handler { e.Link = l; return e })
+	s.Adopt(1, raftmeta.Route{}, raftmeta.Socket{Fd: 3}, func(l *Link) Handler { e.Link = l; return e })
 	t.Cleanup(func() {
 		e.Close()
 		for _, op := range e.ops {

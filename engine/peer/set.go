@@ -5,6 +5,7 @@ import (
 	"syscall"
 	"time"
 
+	"millrace/engine/tlsbuf"
 	"millrace/internal/arena"
 	"millrace/internal/clock"
 	"millrace/netio"
@@ -20,8 +21,8 @@ type Options struct {
 	Ops     *[]netio.Op
 	Tag     uint8 // the kind of their tags
 	Silence time.Duration
-	// Dial connects; then runs in a later turn, with −1 if that failed.
-	Dial func(to protocol.NodeID, r raftmeta.Route, then func(fd int32))
+	// Dial connects; then runs in a later turn, with Fd −1 if that failed.
+	Dial func(to protocol.NodeID, r raftmeta.Route, then func(raftmeta.Socket))
 	Warn func(node protocol.NodeID, why string)
 }
 
@@ -35,6 +36,7 @@ type Set struct {
 	spare   []*Link
 	check   clock.Instant
 	stopped bool
+	sealed  tlsbuf.Buffers
 
 	Sent, Received uint64 // bytes
 }
@@ -54,7 +56,11 @@ const (
 )
 
 // New has no link yet.
-func New(o Options) *Set { return &Set{o: o, check: clock.Never} }
+func New(o Options) *Set {
+	s := &Set{o: o, check: clock.Never}
+	s.sealed = tlsbuf.Buffers{Pool: o.Pool, Get: s.memory}
+	return s
+}
 
 // Begin begins a turn.
 func (s *Set) Begin(now clock.Instant) { s.now = now }
@@ -77,11 +83,11 @@ func (s *Set) Dial(node protocol.NodeID, core int32, calls bool, h Handler) *Lin
 }
 
 // Adopt takes a socket that another broker has dialled.
-func (s *Set) Adopt(from protocol.NodeID, r raftmeta.Route, fd int32, handler func(*Link) Handler) {
+func (s *Set) Adopt(from protocol.NodeID, r raftmeta.Route, k raftmeta.Socket, handler func(*Link) Handler) {
 	s.closeAll(func(l *Link) bool { return l.accepted && l.Node == from && l.route == r }) // I2
 	l := s.add(from, r, nil)
 	l.accepted, l.handler = true, handler(l)
-	l.connected(fd)
+	l.connected(k)
 }
 
 func (s *Set) closeAll(which func(*Link) bool) {
@@ -127,6 +133,9 @@ func (s *Set) Resume() {
 		s.held, s.spare = s.spare[:0], held
 		for _, l := range held {
 			l.held, l.heard = false, s.now // it was not listened to
+			if l.out.err != nil {
+				l.Fail(l.out.err.Error())
+			}
 			l.deliver()
 			l.wantSend()
 		}

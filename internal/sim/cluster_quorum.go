@@ -77,7 +77,7 @@ type listMember struct {
 	node     *node
 	image    *raftmeta.Image
 	onImage  func(*raftmeta.Image)
-	take     func(protocol.NodeID, raftmeta.Route, int32)
+	take     func(protocol.NodeID, raftmeta.Route, raftmeta.Socket)
 	starting bool // proposals are answered at once
 	closed   bool
 	silent   bool // its connections ended without a word
@@ -147,23 +147,25 @@ func (m *listMember) Heartbeat(h raftmeta.Heartbeat, done func(raftmeta.Lease, e
 	m.after(c.list.delay()/4, func() { done(lease, nil) })
 }
 
-func (m *listMember) Dial(to protocol.NodeID, r raftmeta.Route, done func(fd int32, err error)) {
+func (m *listMember) Dial(to protocol.NodeID, r raftmeta.Route, done func(raftmeta.Socket, error)) {
 	c, from := m.node.run, m.node
 	m.after(c.upTo(2*time.Millisecond), func() {
 		other := c.nodes[to-1]
 		if other.broker == nil || other.paused > 0 || other.ended() || c.cuts(from.id, to) || c.cuts(to, from.id) {
-			m.after(c.list.delay()/4, func() { done(-1, syscall.ECONNREFUSED) })
+			m.after(c.list.delay()/4, func() { done(raftmeta.Socket{}, syscall.ECONNREFUSED) })
 			return
 		}
 		here, there := from.w.Net.Pair(), other.w.Net.Pair()
 		c.connect(m, here, other.member, there)
 		c.connect(other.member, there, m, here)
-		other.member.take(from.id, r, there.fd)
-		done(here.fd, nil)
+		other.member.take(from.id, r, raftmeta.Socket{Fd: there.fd})
+		done(raftmeta.Socket{Fd: here.fd}, nil)
 	})
 }
 
-func (m *listMember) Accept(take func(protocol.NodeID, raftmeta.Route, int32)) { m.take = take }
+func (m *listMember) Accept(take func(protocol.NodeID, raftmeta.Route, raftmeta.Socket)) {
+	m.take = take
+}
 
 func (m *listMember) Image() *raftmeta.Image { return m.image }
 

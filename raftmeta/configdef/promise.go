@@ -40,7 +40,7 @@ var promised = []family{
 		"security.inter.broker.protocol", "ssl.keystore.location", "ssl.keystore.password",
 		"ssl.keystore.key", "ssl.keystore.certificate.chain", "ssl.key.password",
 		"ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.certificates",
-		"ssl.engine.factory.class", "security.providers"}},
+		"ssl.crl.location", "ssl.engine.factory.class", "security.providers"}},
 	{"stored passwords are encrypted", []string{
 		"password.encoder.secret", "password.encoder.old.secret"}},
 	{"clients are held to a limit", []string{

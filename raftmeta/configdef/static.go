@@ -39,7 +39,7 @@ func CheckStatic(values map[string]string) ([]Idle, error) {
 			faults = append(faults, fmt.Errorf("configdef: %w: %s", ErrBadValue, why))
 			continue
 		}
-		if d.Acts() && ofLogins(d.name) {
+		if d.Acts() && (ofLogins(d.name) || ofTLS(d.name)) {
 			continue
 		}
 		if !d.Acts() || d.name != name {

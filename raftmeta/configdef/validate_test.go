@@ -278,7 +278,7 @@ func TestCheckStatic(t *testing.T) {
 		names = append(names, i.Name)
 	}
 	if got := strings.Join(names, " "); got != "confluent.support.x "+
-		"inter.broker.protocol.version listener.name.internal.ssl.keystore.password "+
+		"inter.broker.protocol.version "+
 		"num.network.threads "+
 		"zookeeper.connect" {
 		t.Error(got)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"millrace/internal/tlsio"
 	"millrace/protocol"
 	"millrace/raftmeta"
 	"millrace/raftmeta/controller"
@@ -24,6 +25,7 @@ type Cluster struct {
 	Address  string       // at which others reach it
 	Peers    []string     // addresses of the founders, or of any members
 	Secret   []byte
+	TLS      *tlsio.Server // nil: plaintext
 	// ID is the cluster that the data directory belongs to or shall found; "": any.
 	ID string
 	// Directory is the id that the data directory has; zero: it is a new one.
@@ -49,7 +51,7 @@ type Node struct {
 	port  peerport.Port
 	self  atomic.Pointer[peerport.Hello]
 	run   atomic.Pointer[instance] // nil before the first
-	take  atomic.Pointer[func(protocol.NodeID, raftmeta.Route, int32)]
+	take  atomic.Pointer[func(protocol.NodeID, raftmeta.Route, raftmeta.Socket)]
 
 	book    book
 	uplink  uplink
@@ -80,7 +82,7 @@ func Join(ctx context.Context, o Options, c Cluster) (*Node, error) {
 	c.Timeout, c.Controller.Node = cmp.Or(c.Timeout, 750*time.Millisecond), o.Node
 	n := &Node{o: o, c: c, latch: newLatch(o.OnFatal), poke: make(chan raft.Observation, 1)}
 	n.latch.patience, n.fsm = cmp.Or(c.Stall, 10*time.Second), newFSM(n.latch)
-	n.port = peerport.Port{Secret: c.Secret, Self: func() peerport.Hello { return *n.self.Load() },
+	n.port = peerport.Port{Secret: c.Secret, TLS: c.TLS, Self: func() peerport.Hello { return *n.self.Load() },
 		Admit: n.admit, Take: n.taken}
 	var err error
 	if n.store, err = openGuarded(o, n.latch); err != nil {

@@ -59,8 +59,8 @@ func (n *Node) taken(c net.Conn, from peerport.Hello) {
 	case in != nil && from.Kind == peerport.Control:
 		n.serve(c, from)
 	case take != nil && from.Kind == peerport.Data:
-		if fd, err := peerport.Detach(c); err == nil {
-			(*take)(from.Node, from.Route, fd)
+		if s, err := peerport.Detach(c); err == nil {
+			(*take)(from.Node, from.Route, s)
 		}
 	default:
 		_ = c.Close()
@@ -83,16 +83,16 @@ func (n *Node) dial(id raft.ServerID, kind peerport.Kind, r raftmeta.Route) (net
 }
 
 // Dial is part of raftmeta.Peers.
-func (n *Node) Dial(to protocol.NodeID, r raftmeta.Route, done func(fd int32, err error)) {
+func (n *Node) Dial(to protocol.NodeID, r raftmeta.Route, done func(s raftmeta.Socket, err error)) {
 	b := n.Image().Broker(to)
 	if b == nil {
-		done(-1, protocol.BrokerIdNotRegistered)
+		done(raftmeta.Socket{}, protocol.BrokerIdNotRegistered)
 		return
 	}
 	go func() {
 		c, err := n.dial(serverOf(to, b.Directory).ID, peerport.Data, r)
 		if err != nil {
-			done(-1, err)
+			done(raftmeta.Socket{}, err)
 			return
 		}
 		done(peerport.Detach(c))
@@ -100,7 +100,7 @@ func (n *Node) Dial(to protocol.NodeID, r raftmeta.Route, done func(fd int32, er
 }
 
 // Accept is part of raftmeta.Peers.
-func (n *Node) Accept(take func(from protocol.NodeID, r raftmeta.Route, fd int32)) {
+func (n *Node) Accept(take func(from protocol.NodeID, r raftmeta.Route, s raftmeta.Socket)) {
 	n.take.Store(&take)
 }
 

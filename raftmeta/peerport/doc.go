@@ -1,12 +1,14 @@
 // Package peerport is the one port on which brokers talk to each other. Both ends of a connection prove that they
 // know the cluster's secret, and say who they are and what the connection is for.
 //
-// Not its job: what is said after that, and encrypting it.
+// Not its job: what is said after that.
 //
 // Invariants:
 //
 //	I1  Nothing of a hello is looked at before its proof is checked, and the secret is never sent.
-//	I2  Not a byte is read beyond the greeting: the socket can be handed to a core.
+//	I2  Not a byte is read beyond the greeting: the socket can be handed to a core. With TLS its record layer
+//	    goes with it.
+//	I3  With TLS the proofs cover the channel binding (RFC 9266): a trusted certificate is not enough to relay them.
 //
 // The greeting, integers big-endian:
 //

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"millrace/internal/tlsio"
 	"millrace/protocol"
 	"millrace/raftmeta"
 )
@@ -63,6 +64,7 @@ const (
 // Port accepts and dials.
 type Port struct {
 	Secret []byte
+	TLS    *tlsio.Server // nil: plaintext
 	Self   func() Hello
 	Admit  func(h Hello) error          // is asked at both ends
 	Take   func(c net.Conn, from Hello) // on a goroutine of the connection's own
@@ -82,7 +84,11 @@ func (p *Port) Serve(l net.Listener) {
 		}
 		greeting <- struct{}{}
 		go func() {
-			from, err := p.answer(c)
+			var from Hello
+			c, err := p.secure(c, "")
+			if err == nil {
+				from, err = p.answer(c)
+			}
 			if <-greeting; err != nil || from.Kind == Survey {
 				_ = c.Close()
 				return
@@ -90,6 +96,19 @@ func (p *Port) Serve(l net.Listener) {
 			p.Take(c, from)
 		}()
 	}
+}
+
+// secure puts TLS over c, if the port has it. host is who was dialled. With an error it returns c.
+func (p *Port) secure(c net.Conn, host string) (net.Conn, error) {
+	if p.TLS == nil {
+		return c, nil
+	}
+	_ = c.SetDeadline(time.Now().Add(Patience))
+	k, err := p.TLS.Secure(c, host)
+	if err != nil {
+		return c, err
+	}
+	return k, nil
 }
 
 func (p *Port) answer(c net.Conn) (from Hello, err error) {
@@ -121,7 +140,11 @@ func (p *Port) Dial(addr string, kind Kind, to protocol.NodeID, r raftmeta.Route
 	}
 	self := p.Self()
 	self.Kind, self.To, self.Route = kind, to, r
-	other, err := p.ask(c, self)
+	var other Hello
+	host, _, _ := net.SplitHostPort(addr)
+	if c, err = p.secure(c, host); err == nil {
+		other, err = p.ask(c, self)
+	}
 	if err != nil {
 		_ = c.Close()
 		return nil, other, fmt.Errorf("%s: %w", addr, err)
@@ -150,7 +173,7 @@ func (p *Port) ask(c net.Conn, self Hello) (other Hello, err error) {
 type greeting struct {
 	conn   net.Conn
 	secret []byte
-	nonces []byte // the dialler's first
+	nonces []byte // the dialler's first; then the channel binding of TLS (I3)
 	dials  bool
 }
 
@@ -170,7 +193,13 @@ func (p *Port) greet(c net.Conn, dials bool) (*greeting, error) {
 	if !dials {
 		own, other = other, own
 	}
-	return &greeting{conn: c, secret: p.Secret, nonces: append(own, other...), dials: dials}, nil
+	g := &greeting{conn: c, secret: p.Secret, nonces: append(own, other...), dials: dials}
+	if k, ok := c.(*tlsio.Socket); ok {
+		binding, err := k.Binding()
+		g.nonces = append(g.nonces, binding...)
+		return g, err
+	}
+	return g, nil
 }
 
 // proof has the role in it, so that nobody is answered with his own words.
@@ -209,18 +238,21 @@ func (g *greeting) read() (h Hello, err error) {
 }
 
 // Detach takes a connection's socket away from Go's runtime.
-func Detach(c net.Conn) (fd int32, err error) {
+func Detach(c net.Conn) (s raftmeta.Socket, err error) {
+	if k, ok := c.(*tlsio.Socket); ok {
+		c, s.TLS = k.Detach()
+	}
 	defer c.Close()
 	raw, err := c.(*net.TCPConn).SyscallConn()
 	if err != nil {
-		return -1, err
+		return s, err
 	}
 	var failed error
 	err = raw.Control(func(old uintptr) {
 		n, _, errno := syscall.Syscall(syscall.SYS_FCNTL, old, syscall.F_DUPFD_CLOEXEC, 0)
-		if fd = int32(n); errno != 0 {
+		if s.Fd = int32(n); errno != 0 {
 			failed = errno
 		}
 	})
-	return fd, errors.Join(err, failed)
+	return s, errors.Join(err, failed)
 }

@@ -1,0 +1,130 @@
+package conn
+
+import (
+	"millrace/engine/tlsbuf"
+	"millrace/internal/arena"
+	"millrace/internal/clock"
+	"millrace/internal/queue"
+	"millrace/internal/tlsio/stage"
+	"millrace/netio"
+)
+
+// A handshake is a few steps on a helper. It has a place there only while it computes: between two steps it waits for
+// its client with a poll, and holds no buffer. How many there may be, and for how long, is the same rule as for all
+// clients that have not said who they are.
+
+const (
+	// maxSteps of a core are with the helpers at a time: enough to keep them busy, and logins get in between.
+	maxSteps = 16
+	// alertLinger is how long a client has to read why it was refused. A socket that is closed with bytes unread is
+	// reset, and the client would report that instead.
+	alertLinger = clock.Instant(250_000_000)
+)
+
+type handshakeState uint8
+
+const (
+	handshakePolls handshakeState = iota // what it does next
+	handshakeReceives
+	handshakeQueued
+	handshakeRuns
+	handshakeFailed
+)
+
+type handshake struct {
+	stage.Handshake
+	state handshakeState
+	begun bool
+}
+
+// handshakes are those that want a step. Those that have begun come first, so that a flood wastes no work.
+type handshakes struct {
+	begun, fresh queue.Queue[Ref]
+	running      int
+}
+
+func (s *Set) secure(cn *Conn, a stage.Acceptor) {
+	cn.tls, cn.handshake = tlsbuf.New(&s.sealed), &handshake{Handshake: a.Accept()}
+}
+
+// readHandshake is Read until the handshake is over.
+func (s *Set) readHandshake(cn *Conn) {
+	switch h := cn.handshake; {
+	case cn.tls.Pending() && cn.tls.Feed(h.Handshake):
+		waiting := &s.handshakes.fresh
+		if h.begun {
+			waiting = &s.handshakes.begun
+		}
+		h.state = handshakeQueued
+		waiting.Push(Ref{cn.slot, cn.gen, 0})
+		s.startSteps()
+	case h.state == handshakePolls:
+		h.state = handshakeReceives
+		s.poll(cn)
+	case h.state == handshakeReceives:
+		mem := cn.tls.Room(0, arena.MinSize)
+		if mem == nil {
+			s.pause(cn, PauseMemory)
+			return
+		}
+		h.state, cn.in.op = handshakePolls, opRecv
+		s.op(netio.Op{Kind: netio.OpRecv, Fd: cn.fd, Tag: cn.tag(TagRecv), Mem: mem})
+	}
+}
+
+func (s *Set) startSteps() {
+	all := &s.handshakes
+	for _, waiting := range []*queue.Queue[Ref]{&all.begun, &all.fresh} {
+		for all.running < maxSteps && waiting.Len() > 0 {
+			to := waiting.Pop()
+			cn := s.Find(to)
+			if cn == nil {
+				continue
+			}
+			h := cn.handshake
+			h.state, h.begun = handshakeRuns, true
+			all.running++
+			s.core.WorkCrypto(func() any { return h.Step() }, func(v any) {
+				all.running--
+				s.stepped(s.Find(to), h, v.(stage.Flight))
+				s.startSteps()
+			})
+		}
+	}
+}
+
+// stepped takes the result of a step; cn is nil if the connection has ended meanwhile.
+func (s *Set) stepped(cn *Conn, h *handshake, f stage.Flight) {
+	switch {
+	case cn == nil:
+		if f.Records == nil && f.Err == nil {
+			s.abort(h)
+		}
+		return
+	case f.Err != nil:
+		h.state = handshakeFailed
+		s.later(cn, alertLinger, func() { s.HangUp(cn) })
+		s.core.Secured(cn, f)
+	case f.Records != nil:
+		cn.handshake = nil
+		cn.tls.Establish(f.Records)
+		s.core.Secured(cn, f)
+	default:
+		h.state = handshakePolls
+	}
+	cn.tls.Queue(f.Out)
+	s.sendSoon(cn)
+	s.serveSoon(cn)
+}
+
+// abandon ends the handshake of a connection that is closed. One that runs is left to stepped.
+func (s *Set) abandon(cn *Conn) {
+	if h := cn.handshake; h.begun && h.state < handshakeRuns {
+		s.abort(h)
+	}
+	cn.handshake = nil
+}
+
+func (s *Set) abort(h *handshake) {
+	s.core.WorkCrypto(func() any { h.Abort(); return nil }, func(any) {})
+}

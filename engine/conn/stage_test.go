@@ -1,0 +1,162 @@
+package conn
+
+import (
+	"cmp"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"millrace/internal/tlsio/fake"
+	"millrace/internal/tlsio/stage"
+	"millrace/protocol"
+)
+
+// secureWorld has TLS clients, and helpers that work when the test says.
+type secureWorld struct {
+	*world
+	jobs    []func()
+	clients []*secureClient
+	aborted int
+}
+
+type secureClient struct {
+	*fake.Client
+	*sock
+	plain sock // out is what it has decrypted
+	err   error
+}
+
+type counted struct {
+	stage.Handshake
+	aborted *int
+}
+
+func (c counted) Abort() { *c.aborted++ }
+
+func (w *secureWorld) Accept() stage.Handshake { return counted{fake.Acceptor{}.Accept(), &w.aborted} }
+
+func newSecureWorld(t *testing.T, budget int64) *secureWorld {
+	w := &secureWorld{world: newWorld(t, budget)}
+	w.s.core.LoginTimeout = time.Minute
+	w.s.Limit(Limits{Guests: 100})
+	w.echo, w.s.core.Pool.Poison = true, true
+	w.s.core.WorkCrypto = func(run func() any, then func(any)) { w.jobs = append(w.jobs, func() { then(run()) }) }
+	w.s.core.Secured = func(cn *Conn, f stage.Flight) {
+		if f.Err == nil {
+			w.s.Authenticated(cn, f.Principal, "SSL")
+		}
+	}
+	return w
+}
+
+func (w *secureWorld) dial(principal string) *secureClient {
+	fd := int32(len(w.clients) + 1)
+	k := &secureClient{Client: fake.NewClient(uint64(fd), principal), sock: new(sock)}
+	w.socks[fd], w.order, w.clients, k.in = k.sock, append(w.order, k.sock), append(w.clients, k), k.Hello()
+	w.s.Adopt(&Newcomer{Fd: fd, Host: "10.0.0.1", Unknown: true, TLS: w})
+	return k
+}
+
+func (w *secureWorld) work() (busy bool) {
+	jobs := w.jobs
+	w.jobs = nil
+	for _, job := range jobs {
+		job()
+	}
+	return len(jobs) > 0
+}
+
+// settle lets all go on until nothing has happened for longer than any retry takes.
+func (w *secureWorld) settle(most int) {
+	for calm := 0; calm < 3; calm++ {
+		if worked := w.work(); w.turn(most) || worked {
+			calm = 0
+		} else {
+			w.now += largeRetry
+		}
+		for _, k := range w.clients {
+			plain, reply, err := k.Open(k.out)
+			k.out, k.in, k.plain.out, k.err = nil, append(k.in, reply...), append(k.plain.out, plain...), cmp.Or(k.err, err)
+		}
+	}
+}
+
+// Connections share one pool, ample or short. None may get what another has put into a buffer that is used again.
+func TestCVE_2026_35554(t *testing.T) {
+	for seed := range uint64(12) {
+		rng, w := rand.New(rand.NewPCG(seed, 3)), newSecureWorld(t, 1<<(20+seed%3*3))
+		want := make([][]int32, 4)
+		for i := range want {
+			k := w.dial("User:a")
+			for range 20 {
+				id := rng.Int32()
+				k.Seal(request(protocol.Produce, id, "tls", rng.IntN(1<<rng.IntN(19))))
+				want[i] = append(want[i], id)
+			}
+		}
+		w.settle(500 << (seed % 10))
+		for i, k := range w.clients {
+			if got := k.plain.correlations(); !slices.Equal(got, want[i]) || k.err != nil {
+				t.Fatalf("seed %d: %d responses, %v, %q", seed, len(got), k.err, w.notes)
+			}
+			k.ended = true
+		}
+		if w.settle(1 << 20); w.s.Figures() != (Figures{}) || w.s.core.Pool.Held() != 0 {
+			t.Fatalf("seed %d: left %+v", seed, w.s.Figures())
+		}
+	}
+}
+
+func TestHowTLSConnectionsEnd(t *testing.T) {
+	w := newSecureWorld(t, 64<<20)
+	polite, damaged, refused := w.dial("User:a"), w.dial("User:b"), w.dial(fake.Untrusted)
+	ask := request(protocol.Produce, 7, "", 10)
+	refused.Seal(ask)
+	w.settle(1 << 20)
+	polite.in, damaged.in = append(polite.Seal(ask), polite.Close()...), damaged.Seal(ask)
+	damaged.in[len(damaged.in)-1]++
+	w.now += alertLinger
+	w.settle(1 << 20)
+	for k, want := range map[*secureClient]error{polite: io.EOF, damaged: fake.ErrAlert, refused: fake.ErrAlert} {
+		if answered := len(k.plain.correlations()) == 1; k.err != want || !k.closed || answered != (k == polite) {
+			t.Errorf("%v, want %v; closed %v, answered %v", k.err, want, k.closed, answered)
+		}
+	}
+}
+
+func TestResponseWaitsForMemoryToSeal(t *testing.T) {
+	w := newSecureWorld(t, 64<<20)
+	k, pool := w.dial("User:a"), w.s.core.Pool
+	w.echo = false
+	k.Seal(request(protocol.Produce, 7, "", 10))
+	w.settle(1 << 20)
+	w.answer(0, 100)
+	pool.SetBudget(pool.Held())
+	w.run()
+	early := len(k.out)
+	pool.SetBudget(64 << 20)
+	if w.settle(1 << 20); early > 0 || len(k.plain.correlations()) != 1 {
+		t.Fatalf("%d bytes without memory; %q", early, w.notes)
+	}
+}
+
+func TestSlowHandshakesHoldNothing(t *testing.T) {
+	w := newSecureWorld(t, 64<<20)
+	for range 3 * maxSteps {
+		w.dial("")
+	}
+	for range 2 {
+		w.work()
+		if w.run(); len(w.jobs) != maxSteps || w.s.core.Pool.Held() != 0 {
+			t.Fatalf("%d jobs, %d bytes", len(w.jobs), w.s.core.Pool.Held())
+		}
+	}
+	for cn := range w.s.All() { // a third waits for its client, a third runs, a third has not begun
+		w.s.HangUp(cn)
+	}
+	if w.settle(1 << 20); w.aborted != 2*maxSteps || w.s.live+w.s.handshakes.running != 0 {
+		t.Fatalf("%d aborted, %d connections", w.aborted, w.s.live)
+	}
+}
