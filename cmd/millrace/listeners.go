@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/tls"
 	"fmt"
 	"net"
 	"net/netip"
@@ -65,7 +66,8 @@ func parseEndpoints(list string) ([]endpoint, error) {
 // listenerPlan is what the settings say about listeners.
 type listenerPlan struct {
 	listeners []engine.Listener
-	left      []string // listeners of the controller, which has none here
+	left      []string          // listeners of the controller, which has none here
+	open      []engine.Listener // those that allow.insecure is needed for
 }
 
 const (
@@ -78,7 +80,7 @@ const (
 )
 
 // plan works out the listeners and holds them to the rules: unique names and addresses,
-// plaintext only, nothing beyond loopback unless it is allowed.
+// and beyond loopback encryption and authentication, unless it is allowed to do without.
 func (s settings) plan(insecure bool) (listenerPlan, error) {
 	var p listenerPlan
 	entries, err := parseEndpoints(s.text(setListeners, plaintext+"://"+defaultBind))
@@ -117,12 +119,14 @@ func (s settings) plan(insecure bool) (listenerPlan, error) {
 			return p, s.refuse(setListeners, "%s: name and address may come once only", e)
 		}
 		seen[e.name], seen[bind] = true, true
-		if err := s.plain(e.name, protocols); err != nil {
+		l := engine.Listener{Name: e.name, Bind: bind, Loopback: loopback(e.host)}
+		if l.Protocol, err = s.protocol(e.name, protocols); err != nil {
 			return p, err
 		}
-		l := engine.Listener{Name: e.name, Bind: bind, Loopback: loopback(e.host)}
-		if !l.Loopback && !insecure {
-			return p, insecureRefusal(setListeners, e.String())
+		if !l.Loopback && !s.guarded(&l) {
+			if p.open = append(p.open, l); !insecure {
+				return p, insecureRefusal(setListeners, e.String())
+			}
 		}
 		if a, given := advertised[e.name]; given {
 			l.Host, l.Port = a.host, a.port
@@ -132,10 +136,15 @@ func (s settings) plan(insecure bool) (listenerPlan, error) {
 	return p, nil
 }
 
+// guarded says whether a listener encrypts, and has every client prove who it is.
+func (s settings) guarded(l *engine.Listener) bool {
+	return l.Encrypted() && (l.Authenticates() || s.clientAuth(l) == tls.RequireAndVerifyClientCert)
+}
+
 func insecureRefusal(name, address string) error {
-	return cli.Usage("%s: %s can be reached from other machines, and whoever reaches it may read and write: "+
-		"there is no TLS and no authentication yet.\n"+
-		"Listen on 127.0.0.1, or allow it with --set %s=true (KAFKA_ALLOW_INSECURE=true in a container)",
+	return cli.Usage("%s: %s can be reached from other machines, and lacks encryption or authentication.\n"+
+		"Use SASL_SSL, or SSL with ssl.client.auth=required (docs/security/tls.md); listen on 127.0.0.1; "+
+		"or allow it with --set %s=true (KAFKA_ALLOW_INSECURE=true in a container)",
 		name, address, setInsecure)
 }
 
@@ -216,23 +225,21 @@ func (s settings) protocols() (map[string]string, error) {
 	return out, nil
 }
 
-// plain refuses listeners that want what is not served. A name that is itself a
-// protocol means it; any other name is plaintext unless the map says otherwise.
-func (s settings) plain(name string, protocols map[string]string) error {
+// protocol is a listener's security protocol. A name that is itself one means it; any other
+// name is plaintext unless the map says otherwise.
+func (s settings) protocol(name string, protocols map[string]string) (string, error) {
 	protocol, mapped := protocols[name]
 	if !mapped {
-		protocol = plaintext
-		if name == "SSL" || name == "SASL_SSL" || name == "SASL_PLAINTEXT" {
-			protocol = name
-		}
+		protocol = name
 	}
 	switch protocol {
-	case plaintext:
-		return nil
-	case "SSL", "SASL_SSL", "SASL_PLAINTEXT":
-		return cli.Usage("listener %s wants %s: TLS and SASL are not served yet, only PLAINTEXT", name, protocol)
+	case plaintext, "SSL", "SASL_SSL", "SASL_PLAINTEXT":
+		return protocol, nil
 	}
-	return s.refuse(setProtocols, "%s is no security protocol", protocol)
+	if mapped {
+		return "", s.refuse(setProtocols, "%s is no security protocol", protocol)
+	}
+	return plaintext, nil
 }
 
 // loopback says whether a host to bind can be reached from this machine only. A name

@@ -45,6 +45,7 @@ func (s settings) promises(o *options, insecure bool) ([]configdef.Promise, erro
 	if s.text(setDurability, "") == "write" {
 		list = append(list, configdef.Flushes(s.split())...)
 	}
+	list = slices.DeleteFunc(list, func(p configdef.Promise) bool { return s.keeps(o, p.Name) })
 	if insecure || len(list) == 0 {
 		return list, nil
 	}

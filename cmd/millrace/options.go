@@ -20,6 +20,8 @@ import (
 type options struct {
 	engine engine.Config
 	peers  peers
+	tls    certificates
+	open   []engine.Listener   // beyond loopback, and not both encrypted and authenticated
 	admin  string              // HOST:PORT, "" for none
 	series int                 // metrics.max.series
 	idle   []string            // what was accepted without effect
@@ -55,12 +57,13 @@ func (s settings) options() (*options, error) {
 		func() error { return number(s, setSeries, &o.series, 1, 1_000_000) },
 		func() error { return s.listen(o, insecure) },
 		func() error { return s.logins(o, insecure) },
+		func() error { return s.peers(o) },
+		func() error { return s.tls(o) },
 		func() error {
 			unkept, err := s.promises(o, insecure)
 			o.unkept = append(o.unkept, unkept...)
 			return err
 		},
-		func() error { return s.peers(o) },
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -240,7 +243,7 @@ func (s settings) listen(o *options, insecure bool) error {
 	if err != nil {
 		return err
 	}
-	o.engine.Listeners, o.idle = p.listeners, p.left
+	o.engine.Listeners, o.idle, o.open = p.listeners, p.left, p.open
 	if err := s.authorizer(o, plain); err != nil {
 		return err
 	}

@@ -159,15 +159,15 @@ func (r *runner) openQuorum(q engine.QuorumOptions) (raftmeta.Quorum, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the peer port: %v: choose another with --peer-listen HOST:PORT", err)
 	}
-	if !loopback(hostOf(p.bind)) {
-		r.log.Warn("what brokers send each other is not encrypted", "address", p.bind)
+	if !loopback(hostOf(p.bind)) && r.tls.peer == nil {
+		r.log.Warn("what brokers send each other is not encrypted", "address", p.bind, "setting", setPeerProtocol)
 	}
 	o.OnFatal = func(err error) {
 		q.OnFatal(err)
 		r.failed <- err
 	}
 	return hraft.Join(context.Background(), o, hraft.Cluster{
-		Listener: l, Address: p.self, Peers: p.all, Secret: p.secret,
+		Listener: l, Address: p.self, Peers: p.all, Secret: p.secret, TLS: r.tls.peer,
 		ID: cmp.Or(q.Cluster, r.engine.ClusterID), Directory: q.Directory,
 		Controller: controller.Options{Session: r.engine.Cluster.Session, Rebalance: p.rebalance},
 	})

@@ -33,6 +33,7 @@ type runner struct {
 
 // wishes are the signals that ask for an end. SIGHUP is one of them, so that a terminal that
 // goes away leaves a broker as clean as any other end; who starts it by nohup wants it to stay.
+// With TLS it reloads the certificates instead.
 func wishes() chan os.Signal {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
@@ -48,7 +49,10 @@ func (r *runner) run(signals <-chan os.Signal) error {
 	if err := r.fit(); err != nil {
 		return err
 	}
-	src := new(source)
+	running, end := context.WithCancel(context.Background())
+	defer end()
+	r.tls.watch(running, r.log)
+	src := &source{tls: r.tls}
 	web, err := r.startAdmin(src)
 	if err != nil {
 		return err
@@ -153,11 +157,9 @@ func (r *runner) ready(b *engine.Broker, web *admin.Server) {
 	fmt.Fprintf(r.out, "millrace ready: kafka %s, admin %s, data %s, io %s, durability %s, cores %d, %d ms\n",
 		strings.Join(at, " "), adminAt, r.engine.DataDir, b.IO(), durability, r.engine.Cores,
 		time.Since(r.began).Milliseconds())
-	for _, l := range b.Listeners() {
-		if !l.Loopback {
-			r.log.Warn("a listener without authentication can be reached from other machines",
-				"listener", l.Name, "address", l.Bind, "allowed_by", setInsecure)
-		}
+	for _, l := range r.open {
+		r.log.Warn("a listener without authentication or encryption can be reached from other machines",
+			"listener", l.Name, "address", l.Bind, "allowed_by", setInsecure)
 	}
 }
 

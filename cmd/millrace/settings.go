@@ -43,6 +43,9 @@ const (
 	setPeerBind   = "peer.listener"            // this broker's
 	setPeerSelf   = "peer.advertised"          // and where others reach it
 	setSecret     = "peer.secret.file"         // that all brokers of the cluster have
+
+	setPeerProtocol  = "peer.security.protocol"  // PLAINTEXT or SSL
+	setAdminProtocol = "admin.security.protocol" // the same
 )
 
 var own = map[string]bool{
@@ -52,6 +55,7 @@ var own = map[string]bool{
 	setDurability: true, setIO: true, setJournal: true, setJournalDir: true, setJournals: true, setMemory: true,
 	setGroups: true, setSeries: true, setStall: true, setAudit: true,
 	setPeers: true, setPeerBind: true, setPeerSelf: true, setSecret: true,
+	setPeerProtocol: true, setAdminProtocol: true,
 }
 
 // prefixed is the second spelling of the own names, for files that keep vendors apart.

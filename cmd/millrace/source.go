@@ -16,6 +16,7 @@ import (
 type source struct {
 	broker   atomic.Pointer[engine.Broker]
 	stopping atomic.Bool
+	tls      certificates
 }
 
 var (
@@ -67,6 +68,7 @@ func (s *source) Snapshot() (*status.Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
+	snap.TLS = s.tls.figures()
 	var fs unix.Statfs_t
 	if unix.Statfs(snap.Broker.DataDir, &fs) == nil {
 		snap.Broker.DiskTotal = int64(fs.Blocks) * fs.Bsize
