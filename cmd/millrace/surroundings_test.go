@@ -91,7 +91,7 @@ func TestStockFilesStart(t *testing.T) {
 		if _, err := s.checkNames(); err != nil {
 			t.Errorf("%s: %v", f, err)
 		}
-		if _, err := s.promises(false); err != nil {
+		if _, err := s.promises(new(options), false); err != nil {
 			t.Errorf("%s: %v", f, err)
 		}
 		s.add(map[string]string{setInsecure: "true"}, "test")
