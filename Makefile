@@ -132,6 +132,10 @@ bench-cluster: build ## three replicas beside three nodes of Apache Kafka (KAFKA
 	go run ./bench/cluster -kafka $(or $(KAFKA),1) throughput
 	go test -run '^$$' -bench Snapshot ./raftmeta/controller
 
+.PHONY: bench-tls
+bench-tls: build ## CPU per GB and per handshake of TLS beside Apache Kafka; ACLs and quotas on against off (QUICK=1: five minutes)
+	go run ./bench tls
+
 bench-validation: build ## what produce.validation costs (BEFORE=another build of millrace)
 	go run ./bench validation
 

@@ -25,6 +25,8 @@ type experiment struct {
 	steady bool // brokers are aged first
 	loads  func(b *brokers) []*record.Load
 	memory string // of every broker of ours; "": as it comes
+
+	variants func(b *brokers) []*record.Variant // nil: the usual ones
 }
 
 var experiments = map[string]experiment{
@@ -44,6 +46,9 @@ var experiments = map[string]experiment{
 	"partitions": {title: "Many partitions", short: true, loads: (*brokers).partitionLoads},
 	"groups":     {title: "Groups of many members, and commits", short: true, loads: (*brokers).groupLoads},
 	"restart":    {title: "Starts after kill -9 and after a clean stop", short: true, loads: (*brokers).restartLoads},
+
+	"tls": {title: "What TLS, ACLs and quotas cost", short: true, variants: (*brokers).tlsVariants,
+		loads: (*brokers).tlsLoads},
 }
 
 func run(ctx context.Context) error {
@@ -66,7 +71,10 @@ func run(ctx context.Context) error {
 	p.Title, p.Warm = x.title, b.warm
 	p.Lead = "the client on the same processors, over loopback; what the virtual disk calls flushed may " +
 		"be in its host's memory."
-	c, err := record.NewExperiment(ctx, p, b.variants(), x.loads(b))
+	if x.variants == nil {
+		x.variants = (*brokers).variants
+	}
+	c, err := record.NewExperiment(ctx, p, x.variants(b), x.loads(b))
 	if err != nil {
 		return err
 	}

@@ -44,6 +44,8 @@ type brokers struct {
 	memory string
 	steady bool
 	kept   map[string]*procctl.Node // by directory: whose data stays between rounds
+
+	secured secured
 }
 
 // Deleted topics shall not stay on the disk for Kafka's minute.

@@ -82,6 +82,9 @@ func (j *Jars) Tool(ctx context.Context, class string, args ...string) *exec.Cmd
 	return exec.CommandContext(ctx, "java", argv...)
 }
 
+// MoreListeners in Options.Extra names listeners beside the usual ones. Kafka itself passes it over.
+const MoreListeners = "more.listeners"
+
 // Options of one broker.
 type Options struct {
 	Dir   string // data, log and properties live in it
@@ -146,12 +149,12 @@ func (j *Jars) Launch(ctx context.Context, o Options) (*Broker, error) {
 // would be busy with gigabytes of them in somebody else's turn.
 func properties(o Options, data string) string {
 	var b strings.Builder
-	ctl := process.FreePort()
+	ctl, more := process.FreePort(), strings.TrimSuffix(","+o.Extra[MoreListeners], ",")
 	fmt.Fprintf(&b, `process.roles=broker,controller
 node.id=1
 controller.quorum.voters=1@127.0.0.1:%d
-listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d
-advertised.listeners=PLAINTEXT://127.0.0.1:%d
+listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d%s
+advertised.listeners=PLAINTEXT://127.0.0.1:%d%s
 controller.listener.names=CONTROLLER
 inter.broker.listener.name=PLAINTEXT
 log.dirs=%s
@@ -162,7 +165,7 @@ share.coordinator.state.topic.replication.factor=1
 share.coordinator.state.topic.min.isr=1
 group.initial.rebalance.delay.ms=0
 log.segment.delete.delay.ms=1000
-`, ctl, o.Port, ctl, o.Port, data)
+`, ctl, o.Port, ctl, more, o.Port, more, data)
 	for k, v := range o.Extra {
 		fmt.Fprintf(&b, "%s=%s\n", k, v)
 	}

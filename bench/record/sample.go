@@ -130,6 +130,7 @@ const (
 	Heartbeats    = "CPU with heartbeats of 10 000 members"
 	Commits       = "commits of an offset per second of the broker's CPU"
 	WideCommits   = "commits of eight offsets per second of the broker's CPU"
+	Handshakes    = "TLS handshakes per second of the broker's CPU"
 	ManyShare     = "throughput over many ÷ over six"
 	Beside        = "p99 beside a reader of old data ÷ alone"
 	OldBytes      = "old data read"
@@ -206,6 +207,7 @@ var Figures = []Figure{
 	{Heartbeats, Footprint, "cores", false, false, nil},
 	{Commits, Throughput, "", true, false, nil},
 	{WideCommits, Throughput, "", true, false, nil},
+	{Handshakes, Throughput, "", true, false, nil},
 	{ManyShare, Throughput, "", true, false, nil},
 	{Beside, Latency, "", false, true, nil},
 	{OldBytes, Throughput, "byterate", true, false, nil},
