@@ -1,7 +1,6 @@
 package conn
 
 import (
-	"errors"
 	"math/rand/v2"
 	"slices"
 	"testing"

@@ -11,7 +11,7 @@ import (
 
 // A handshake is a few steps on a helper. It has a place there only while it computes: between two steps it waits for
 // its client with a poll, and holds no buffer. How many there may be, and for how long, is the same rule as for all
-// clients that have not said who they are.
+// guests.
 
 const (
 	// maxSteps of a core are with the helpers at a time: enough to keep them busy, and logins get in between.
@@ -19,6 +19,9 @@ const (
 	// alertLinger is how long a client has to read why it was refused. A socket that is closed with bytes unread is
 	// reset, and the client would report that instead.
 	alertLinger = clock.Instant(250_000_000)
+	// Parsed, a byte of a handshake can take heapPerByte: a hello may be a list of one-letter names. What a client
+	// sends beyond usualBytes is charged so to the memory of guests.
+	usualBytes, heapPerByte = 3 << 10, 16
 )
 
 type handshakeState uint8
@@ -35,6 +38,7 @@ type handshake struct {
 	stage.Handshake
 	state handshakeState
 	begun bool
+	bytes int // received
 }
 
 // handshakes are those that want a step. Those that have begun come first, so that a flood wastes no work.
@@ -72,6 +76,12 @@ func (s *Set) readHandshake(cn *Conn) {
 	}
 }
 
+// chargeHandshake notes n received bytes.
+func (s *Set) chargeHandshake(cn *Conn, n int) {
+	cn.handshake.bytes += n
+	s.guests.hold(cn, int64(max(cn.handshake.bytes-usualBytes, 0))*heapPerByte)
+}
+
 func (s *Set) startSteps() {
 	all := &s.handshakes
 	for _, waiting := range []*queue.Queue[Ref]{&all.begun, &all.fresh} {
@@ -107,6 +117,7 @@ func (s *Set) stepped(cn *Conn, h *handshake, f stage.Flight) {
 		s.core.Secured(cn, f)
 	case f.Records != nil:
 		cn.handshake = nil
+		s.guests.hold(cn, 0)
 		cn.tls.Establish(f.Records)
 		s.core.Secured(cn, f)
 	default:

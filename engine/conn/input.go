@@ -166,6 +166,8 @@ func (s *Set) took(cn *Conn, n int) {
 	s.core.Stats.Copied.Received += uint64(n)
 	if cn.tls == nil {
 		in.filled(n)
+	} else if cn.handshake != nil {
+		s.chargeHandshake(cn, n)
 	}
 }
 

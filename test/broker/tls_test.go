@@ -147,18 +147,33 @@ func TestTLSOfAdminServer(t *testing.T) {
 	}
 }
 
-// Clients stop within their hello, within one of the largest size, and after it.
+// firstFlight is a hello that offers so many protocols, each of which a parser makes a string of.
+func firstFlight(protocols int) []byte {
+	var c deaf
+	_ = tls.Client(&c, &tls.Config{ServerName: "localhost", NextProtos: slices.Repeat([]string{"x"}, protocols)}).Handshake()
+	return c.written
+}
+
+type deaf struct {
+	net.Conn
+	written []byte
+}
+
+func (*deaf) Read([]byte) (int, error) { return 0, io.EOF }
+
+func (d *deaf) Write(b []byte) (int, error) {
+	d.written = append(d.written, b...)
+	return len(b), nil
+}
+
+// Clients stop within their hello, and after hellos up to the largest.
 func TestSlowTLSClients(t *testing.T) {
 	m := startMutualTLS(t)
-	alice, hello := m.ca.Issue("alice"), make([]byte, 4096)
-	near, far := net.Pipe()
-	defer near.Close()
-	go func() { _ = tls.Client(far, m.as(alice)).Handshake() }()
-	n, _ := near.Read(hello)
-	record := append([]byte{22, 3, 1, 64, 0, 1, 0, 255, 255}, make([]byte, 16380)...)
+	alice := m.ca.Issue("alice")
+	hellos := [][]byte{firstFlight(0)[:200], firstFlight(19_000)[:39_000], firstFlight(19_000), firstFlight(750)}
 	before, most := m.Resident(t), int64(0)
 	for i := range 5000 {
-		_, _ = dial(t, m.addr).Write([][]byte{hello[:n-1], slices.Repeat(record, 3)[:40_000], hello[:n]}[i*3/5000])
+		_, _ = dial(t, m.addr).Write(hellos[i*len(hellos)/5000])
 		if i%250 == 249 {
 			exchange(t, m.connect(t, alice), kmsg.NewPtrApiVersionsRequest())
 			most = max(most, m.Resident(t)-before)
