@@ -149,7 +149,9 @@ func (w *world) submit(op *netio.Op) {
 	case netio.OpRecv, netio.OpPoll:
 		k.recv = op
 	case netio.OpSend:
-		k.send = op
+		if k.send = op; op.Vec == nil {
+			op.Vec = []netio.Vec{Piece(op.Mem)}
+		}
 	case netio.OpCancel:
 		if k.recv != nil {
 			w.received(k, -int(syscall.ECANCELED))
@@ -280,13 +282,13 @@ func (w *world) check() {
 		}
 		for what, broken := range map[string]bool{
 			"rd ≤ wr ≤ size of the buffer":                in.rd > in.wr || in.buf != nil && in.wr > len(in.buf.Mem) || in.buf == nil && in.wr > 0,
-			"a receive has a buffer":                      (in.op == opRecv || in.op == opCancelled) && in.buf == nil,
+			"a receive has a buffer":                      (in.op == opRecv || in.op == opCancelled) && in.buf == nil && (cn.tls == nil || s.sealed.Held() == 0),
 			"a large frame that waits is not received":    cn.paused&PauseLarge != 0 && in.op == opRecv,
 			"a request that does not overlap is alone":    due.exclusive > 0 && pending != due.exclusive,
 			"only a large frame waits for its like":       cn.paused&PauseLarge != 0 && !cn.large.listed,
 			"a large frame is known by its size":          cn.large.listed && in.need <= smallFrame,
 			"no more requests than maxInFlight":           due.count() > maxInFlight,
-			"nothing left of a response that is not sent": len(cn.out.left) == 0 && cn.out.sending,
+			"nothing left of a response that is not sent": len(cn.out.left) == 0 && cn.out.sending && (cn.tls == nil || !cn.tls.Unsent()),
 		} {
 			if broken {
 				w.t.Fatalf("%s: %+v", what, cn)

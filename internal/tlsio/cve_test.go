@@ -36,7 +36,7 @@ func forge(t *testing.T) *forger {
 	c.KeyLogWriter = &log
 	f := &forger{pair: dial(server(t), c)}
 	if f.client.ConnectionState().CipherSuite != tls.TLS_AES_128_GCM_SHA256 {
-		t.Skip("this processor has no AES")
+		t.Fatal("the forger knows AES-128-GCM only")
 	}
 	f.secret, _ = hex.DecodeString(regexp.MustCompile(`CLIENT_TRAFFIC_SECRET_0 \w+ (\w+)`).FindStringSubmatch(log.String())[1])
 	return f

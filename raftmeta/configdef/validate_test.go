@@ -238,7 +238,7 @@ func TestEveryDefaultPassesItsOwnRule(t *testing.T) {
 			}
 		}
 	}
-	if len(topics.list) != 35 || len(brokers.list) != 361+1 || len(groups.list) != 17 {
+	if len(topics.list) != 35 || len(brokers.list) != 361+1 || len(groups.list) != 17 { // +1: ssl.crl.location
 		t.Errorf("%d topic, %d broker, %d group names", len(topics.list), len(brokers.list),
 			len(groups.list))
 	}
