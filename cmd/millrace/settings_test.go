@@ -252,6 +252,9 @@ func TestEverySettingReachesTheEngine(t *testing.T) {
 				name == "controller.listener.names" {
 				break // TestListeners, TestImpossibleValues
 			}
+			if strings.HasPrefix(name, "ssl.") {
+				break // TestEverySettingReachesTLS
+			}
 			if reflect.DeepEqual(start("allow.insecure=true", name+"="+v), plain) {
 				t.Errorf("%s=%s changes nothing", name, v)
 			}

@@ -85,10 +85,10 @@ func (s settings) clientAuth(l *engine.Listener) tls.ClientAuthType {
 		"requested": tls.VerifyClientCertIfGiven, "required": tls.RequireAndVerifyClientCert}[s.text(name, "")]
 }
 
-// tlsServer adds one to t, with the settings of l.
-func (s settings) tlsServer(t *certificates, name string, l *engine.Listener) (server *tlsio.Server, err error) {
+// tlsOptions are the settings of l, for itself or for the peer port.
+func (s settings) tlsOptions(name string, l *engine.Listener) (o tlsio.Options, err error) {
 	text := func(name, otherwise string) string { return s.text(s.ofListener(l.Name, "", name), otherwise) }
-	o := tlsio.Options{
+	o = tlsio.Options{
 		Name: name, ClientAuth: s.clientAuth(l), AnyHost: text("ssl.endpoint.identification.algorithm", "https") == "",
 		Keys:  s.store(l.Name, "ssl.keystore", "key", "certificate.chain"),
 		Trust: s.store(l.Name, "ssl.truststore", "certificates"), CRLs: s.store(l.Name, "ssl.crl"),
@@ -100,10 +100,18 @@ func (s settings) tlsServer(t *certificates, name string, l *engine.Listener) (s
 	o.Peers = name == peerListener && (l.Bind == "" || l.Name != name)
 	if rules := s.ofListener(l.Name, "", "ssl.principal.mapping.rules"); !l.Authenticates() && !o.Peers {
 		if o.Rules, err = principal.ParseRules(s.text(rules, "DEFAULT")); err != nil {
-			return nil, s.refuse(rules, "%v", err)
+			return o, s.refuse(rules, "%v", err)
 		}
 	}
+	return o, nil
+}
+
+// tlsServer adds one to t.
+func (s settings) tlsServer(t *certificates, name string, l *engine.Listener) (server *tlsio.Server, err error) {
+	o, err := s.tlsOptions(name, l)
 	switch {
+	case err != nil:
+		return nil, err
 	case o.Keys.Empty():
 		return nil, cli.Usage("listener %s speaks TLS and has no certificate: give one with "+
 			"--set ssl.keystore.location=FILE (docs/security/tls.md)", name)

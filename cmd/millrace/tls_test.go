@@ -2,9 +2,13 @@ package main
 
 import (
 	"fmt"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
+	"millrace/engine"
+	"millrace/raftmeta/configdef"
 	"millrace/test/pki"
 )
 
@@ -45,5 +49,22 @@ func TestListenerTrustsOnlyItsOwn(t *testing.T) {
 	s := settings{"ssl.truststore.location": {value: "all"}, "listener.name.a.ssl.truststore.certificates": {value: "own"}}
 	if got := s.store("A", "ssl.truststore", "certificates"); got.Files != nil || got.PEM != "own" {
 		t.Error(got)
+	}
+}
+
+func TestEverySettingReachesTLS(t *testing.T) {
+	l := &engine.Listener{Name: "A"}
+	usual, _ := settings{}.tlsOptions("A", l)
+	for _, name := range append(configdef.BrokerNames(), "ssl.crl.location") {
+		// Stores of any type are read.
+		if !strings.HasPrefix(name, "ssl.") || !configdef.Broker(name).Acts() || strings.HasSuffix(name, "store.type") {
+			continue
+		}
+		if !slices.ContainsFunc([]string{"true", "required", "RULE:a/b/", ""}, func(v string) bool {
+			o, err := settings{"listener.name.a." + name: {value: v}}.tlsOptions("A", l)
+			return err == nil && !reflect.DeepEqual(o, usual)
+		}) {
+			t.Errorf("%s changes nothing", name)
+		}
 	}
 }

@@ -96,7 +96,10 @@ func TestCVE_2026_35554(t *testing.T) {
 				want[i] = append(want[i], id)
 			}
 		}
-		w.settle(500 << (seed % 10))
+		for range 4 { // those that are done keep their buffers until they are quiet
+			w.settle(500 << (seed % 10))
+			w.now += quiet
+		}
 		for i, k := range w.clients {
 			if got := k.plain.correlations(); !slices.Equal(got, want[i]) || k.err != nil {
 				t.Fatalf("seed %d: %d responses, %v, %q", seed, len(got), k.err, w.notes)
