@@ -364,12 +364,13 @@ func (c *Core) finishProduce(t *produceTask) {
 		c.net.Silent(cn, t.to)
 		return
 	}
+	c.net.MeterAcked(cn)
 	if b := c.net.Buffer(cn, t.answerMax()+c.scratch.hints.bytes); b != nil {
-		c.net.Respond(cn, t.to, b, c.encodeProduce(t, b.Mem[:0]))
+		c.net.Respond(cn, t.to, b, c.encodeProduce(t, b.Mem[:0], c.net.ThrottleMillis(cn)))
 	}
 }
 
-func (c *Core) encodeProduce(t *produceTask, dst []byte) []byte {
+func (c *Core) encodeProduce(t *produceTask, dst []byte, throttleMillis int32) []byte {
 	w := &c.scratch.produceAnswer
 	w.Begin(dst, t.version, t.correlation, len(t.topics))
 	at := 0
@@ -386,5 +387,5 @@ func (c *Core) encodeProduce(t *produceTask, dst []byte) []byte {
 			})
 		}
 	}
-	return w.End(0, c.scratch.hints.nodes)
+	return w.End(throttleMillis, c.scratch.hints.nodes)
 }

@@ -120,6 +120,8 @@ func init() {
 	apis[protocol.UnregisterBroker] = api{by((*admin.Cluster).UnregisterBroker), alone}
 	apis[protocol.AddRaftVoter] = api{by((*admin.Cluster).AddRaftVoter), alone}
 	apis[protocol.RemoveRaftVoter] = api{by((*admin.Cluster).RemoveRaftVoter), alone}
+	apis[protocol.DescribeClientQuotas] = api{by((*admin.Cluster).DescribeClientQuotas), alone}
+	apis[protocol.AlterClientQuotas] = api{by((*admin.Cluster).AlterClientQuotas), alone}
 	for key := range apis {
 		rules[key] = apis[key].rule
 	}

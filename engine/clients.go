@@ -22,9 +22,9 @@ func (c *Core) newConns() *conn.Set {
 		LoginTimeout: time.Duration(c.cfg.LoginMillis) * time.Millisecond,
 		Yield:        func(n int) bool { return c.shard != nil && c.shard.Yield(n) },
 		Short:        c.memoryShort,
-		Gone: func(host string) {
+		Gone: func(host string, listener int32) {
 			c.changed.conns--
-			c.call(0, func(c *Core) { c.net.CountOut(host) })
+			c.call(0, func(c *Core) { c.net.CountOut(host, listener) })
 		},
 		After:      func(at clock.Instant, fn func()) { c.timers.after(at, func(*Core) { fn() }) },
 		WorkCrypto: services{c}.WorkCrypto,
@@ -61,7 +61,7 @@ func (c *Core) newAdmin(bound []Listener) *admin.Cluster {
 	})
 }
 
-// limitConns takes the limits of connections from the configs.
+// limitConns takes the limits of connections from the configs and the quotas.
 func (c *Core) limitConns() {
 	img := c.topics.image
 	l := conn.Limits{
@@ -74,7 +74,15 @@ func (c *Core) limitConns() {
 	if each, _ := c.configs.Value(img, "max.connections.per.ip.overrides"); each != "" {
 		l.Of, _ = configdef.ParseOverrides(each)
 	}
+	l.Rate = int(c.configs.Int64(img, "max.connection.creation.rate"))
+	for _, e := range c.admin.Endpoints {
+		l.Listeners = append(l.Listeners, conn.ListenerLimits{
+			Max:  c.configs.ListenerLimit(img, e.Listener, "max.connections"),
+			Rate: c.configs.ListenerLimit(img, e.Listener, "max.connection.creation.rate"),
+		})
+	}
 	c.net.Limit(l)
+	c.net.InstallQuotas(img.Quotas(), c.id == 0)
 }
 
 // accepted asks for the addresses of a new socket. It counts from now on: no core may end before it
@@ -93,12 +101,15 @@ func (c *Core) accepted(d *netio.Completion) {
 	}, func(c *Core, _ any) { c.admitted(n) })
 }
 
-// admitted gives a new connection to the core whose turn it is, if no limit refuses it.
+// admitted counts a new connection in, if no limit refuses it.
 func (c *Core) admitted(n *conn.Newcomer) {
 	if !c.net.Admit(n) {
 		c.changed.conns--
-		return
 	}
+}
+
+// spread gives a new connection to the core whose turn it is.
+func (c *Core) spread(n *conn.Newcomer) {
 	to := c.net.NextOf(c.cores())
 	if to == c.id {
 		c.net.Adopt(n)
@@ -127,6 +138,9 @@ func (c *Core) serve(cn *conn.Conn) {
 // serveWaiting serves the connections that were held up: by a request that has been answered,
 // by memory, or by storage.
 func (c *Core) serveWaiting() {
+	for n := c.net.Due(); n != nil; n = c.net.Due() {
+		c.spread(n)
+	}
 	c.net.Resume()
 	for cn := c.net.Next(); cn != nil; cn = c.net.Next() {
 		c.serve(cn)

@@ -116,6 +116,7 @@ func (c *Core) Step(in *Input, out *Output) {
 	c.begin(in, out)
 	c.net.Begin(c.now.Mono)
 	c.net.Handed(in.Handed)
+	c.net.Quotas().Begin(c.now.Mono, in.Handed, len(in.Done)+len(in.Events))
 	c.peers.Begin(c.now.Mono)
 	c.replicas.Begin(c.now)
 	if in.image != c.topics.image {

@@ -33,12 +33,16 @@ func (t *fetchTask) answer(c *Core) {
 		}
 	}
 	cn.Failures = t.failures()
-	records := c.choose(t, cn.Session())
+	deferred := c.net.Quotas().On() && c.net.DeferFetch(cn, t.recordBytes())
+	records := c.choose(t, cn.Session(), deferred)
+	if !deferred {
+		c.net.Fetched(cn, records)
+	}
 	b := c.net.Buffer(cn, t.metaMax()+c.scratch.hints.bytes)
 	if b == nil {
 		return
 	}
-	meta := c.encodeFetch(t, b.Mem[:0], sessionID)
+	meta := c.encodeFetch(t, b.Mem[:0], sessionID, c.net.ThrottleMillis(cn))
 	t.lineUp(meta)
 	t.close(c)
 	if t.code != protocol.None {
@@ -47,9 +51,26 @@ func (t *fetchTask) answer(c *Core) {
 	c.net.RespondPieces(cn, t.to, b, t.pieces, len(meta)+records)
 }
 
+// fits says whether what was read goes into an answer that has total bytes of records: the first goes whole (KIP-74).
+func (t *fetchTask) fits(r *partitionRead, total int) bool {
+	return r.bytes > 0 && (total == 0 || total+r.bytes <= t.maxBytes && r.bytes <= r.max)
+}
+
+// recordBytes is how many the answer would have.
+func (t *fetchTask) recordBytes() (total int) {
+	for i := range t.items {
+		if it := &t.items[i]; it.read >= 0 {
+			if r := &t.subs[it.core].reads[it.read]; t.fits(r, total) {
+				total += r.bytes
+			}
+		}
+	}
+	return total
+}
+
 // choose decides which partitions go into the answer, and which with records: in the
-// session's order until the request's limit; the first one goes whole (KIP-74).
-func (c *Core) choose(t *fetchTask, client *conn.Session) int {
+// session's order until the request's limit. An answer that a quota has deferred has none.
+func (c *Core) choose(t *fetchTask, client *conn.Session, deferred bool) int {
 	c.scratch.hints.reset()
 	total := 0
 	for i := range t.items {
@@ -65,7 +86,7 @@ func (c *Core) choose(t *fetchTask, client *conn.Session) int {
 				it.code = protocol.NotLeaderOrFollower // older clients do not know the other
 			}
 			res.Code, res.HighWatermark, res.LogStart, res.Must = it.code, r.high, r.start, r.nearest >= 0
-			if r.bytes > 0 && (total == 0 || total+r.bytes <= t.maxBytes && r.bytes <= r.max) {
+			if !deferred && t.fits(r, total) {
 				it.send = true
 				res.Records = r.bytes
 				total += r.bytes
@@ -80,10 +101,10 @@ func (c *Core) choose(t *fetchTask, client *conn.Session) int {
 	return total
 }
 
-func (c *Core) encodeFetch(t *fetchTask, dst []byte, sessionID int32) []byte {
+func (c *Core) encodeFetch(t *fetchTask, dst []byte, sessionID, throttleMillis int32) []byte {
 	w := &c.scratch.fetchAnswer
 	t.cuts = t.cuts[:0]
-	w.Begin(dst, t.version, t.correlation, 0, t.code, sessionID, countTopics(t.items))
+	w.Begin(dst, t.version, t.correlation, throttleMillis, t.code, sessionID, countTopics(t.items))
 	for i := 0; i < len(t.items); {
 		if !t.items[i].keep {
 			i++

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"sync/atomic"
 
+	"millrace/engine/quota"
 	"millrace/raftmeta"
 )
 
@@ -25,6 +26,7 @@ type outer struct {
 type shared struct {
 	conns, moving, short atomic.Int64
 	throttled            [2]atomic.Int64
+	quotas               quota.Ledger
 }
 
 // counts are the figures of shared, or changes of them.
@@ -53,6 +55,7 @@ func (c *Core) Gather(in *Input) {
 	in.Events = c.inbox.drain(in.Events)
 	in.counts = counts{c.shared.conns.Load(), c.shared.moving.Load(), c.shared.short.Load(),
 		[2]int64{c.shared.throttled[0].Load(), c.shared.throttled[1].Load()}}
+	c.net.Quotas().Gather(&c.shared.quotas)
 	in.level = c.cfg.LogLevel.Level()
 	in.image = c.meta.Image()
 }
@@ -66,6 +69,7 @@ func (c *Core) Perform(out *Output) {
 		c.shared.throttled[0].Add(ch.throttled[0])
 		c.shared.throttled[1].Add(ch.throttled[1])
 	}
+	c.net.Quotas().Settle(&c.shared.quotas)
 	c.pool.GiveBack()
 	c.log.Flush(c.cfg.Log)
 	c.audit.Flush(cmp.Or(c.cfg.Audit, c.cfg.Log))

@@ -55,9 +55,9 @@ var samples = []string{"2", "5", "1", "3000000", "0.25", "true", "false", "compa
 func inForce(c *Core) string {
 	shard := reflect.ValueOf(c.shard).Elem()
 	groups := c.consumerGroups()
-	return fmt.Sprintf("%+v %v %+v %s %d %d %v %+v %v %v %v", groups, *groups.Config("g").AssignmentInterval,
+	return fmt.Sprintf("%+v %v %+v %s %v %+v %v %v %v", groups, *groups.Config("g").AssignmentInterval,
 		*c.topicConfig(c.topics.byName["t"].meta), c.configs.Group(c.topics.image, "g", "share.assignment.interval.ms"),
-		c.net.Limits().Max, c.net.Limits().PerIP, c.net.Limits().Of, c.admin.Defaults(),
+		c.net.Limits(), c.admin.Defaults(),
 		shard.FieldByName("clean").FieldByName("cfg"),
 		shard.FieldByName("retention").FieldByName("forgetAfter"), c.groups.streams.World("g").Options)
 }
@@ -328,7 +328,7 @@ func TestLimitsOfConnections(t *testing.T) {
 			}
 		}
 		for range n {
-			c.net.CountOut(host)
+			c.net.CountOut(c.net.Due().Host, 0)
 		}
 		if n != want {
 			t.Errorf("%s: %d connections, want %d", host, n, want)

@@ -36,6 +36,7 @@ type shareFetch struct {
 	found    bool // there is something to answer
 	again    bool // there may be more than was read
 	read     bool // the reading is over
+	metered  bool // and a quota has not deferred it
 }
 
 // shareRows are the partitions of an answer, in the order in which something was said of them.
@@ -75,7 +76,10 @@ func (t *shareFetch) begin(c *Core, acks []shareAcks) {
 			t.finish(c)
 		})
 	}
-	if t.records <= 0 || t.bytes <= 0 || len(t.turn) == 0 && t.deadline <= c.now.Mono {
+	// What is read is locked for the member, so a quota decides before.
+	t.bytes = c.net.FetchMax(t.rq.Conn(), t.bytes)
+	t.metered = t.records > 0 && t.bytes > 0 && !c.net.DeferFetch(t.rq.Conn(), t.bytes)
+	if !t.metered || len(t.turn) == 0 && t.deadline <= c.now.Mono {
 		t.read = true
 		t.finish(c)
 		return
@@ -202,8 +206,9 @@ func (t *shareFetch) finish(c *Core) {
 		}
 	}
 	c.scratch.hints.reset()
-	at := make(map[protocol.TopicID]int)
+	at, bytes := make(map[protocol.TopicID]int), 0
 	for _, row := range t.rows.list {
+		bytes += len(row.Records)
 		i, is := at[row.tp.Topic]
 		if !is {
 			i = len(resp.Topics)
@@ -216,6 +221,9 @@ func (t *shareFetch) finish(c *Core) {
 	}
 	for _, e := range c.scratch.hints.nodes {
 		resp.NodeEndpoints = append(resp.NodeEndpoints, shareEndpoint(e))
+	}
+	if t.metered {
+		c.net.Fetched(t.rq.Conn(), bytes)
 	}
 	t.rq.Answer(resp)
 }

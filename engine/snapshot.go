@@ -165,6 +165,7 @@ func (c *Core) figures() status.Core {
 	s.FreshBytes, s.Calls = c.pool.Fresh(), c.pool.Calls()
 	s.GroupBytes, s.GroupLimit = c.groups.rules.Memory()
 	s.Rebalances = c.groups.rules.Rebalances("")
+	s.QuotaBuckets = c.net.Quotas().Len()
 	s.Shares = c.shares.figures(c)
 	r, n := &s.Replicas, c.replicas.Stats
 	r.Shrinks, r.Expands, r.Refused, r.Truncations = n.Shrinks, n.Expands, n.Refused, n.Truncations

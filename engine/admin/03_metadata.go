@@ -29,6 +29,7 @@ func (k *Cluster) Metadata(rq *request.Request, req *kmsg.MetadataRequest) {
 			refused[name] = it.Code
 			continue
 		}
+		rq.Mutate(len(t.Replicas), false)
 		cmd.Topics = append(cmd.Topics, t)
 	}
 	k.core.Propose(cmd, func(o raftmeta.Outcome, err error) {

@@ -24,6 +24,9 @@ func (k *Cluster) CreateTopics(rq *request.Request, req *kmsg.CreateTopicsReques
 		if !tooMany {
 			nt, it = k.wantedTopic(t, again)
 		}
+		if it.Code == protocol.None && !req.ValidateOnly && !rq.Mutate(len(nt.Replicas), rq.Version >= 6) {
+			it = itemOf(protocol.ThrottlingQuotaExceeded)
+		}
 		rt := kmsg.NewCreateTopicsResponseTopic()
 		rt.Topic, rt.NumPartitions, rt.ReplicationFactor = t.Topic, -1, -1
 		rt.ErrorCode, rt.ErrorMessage = errorOf(it)

@@ -36,6 +36,10 @@ func (k *Cluster) DeleteTopics(rq *request.Request, req *kmsg.DeleteTopicsReques
 			it = raftmeta.Item{Code: protocol.InvalidRequest,
 				Message: "The provided topic name maps to an ID that was already supplied."}
 		}
+		if found != nil && !rq.Mutate(len(found.Partitions), rq.Version >= 5) {
+			rt.Topic, rt.TopicID = &found.Name, found.ID
+			found, it = nil, itemOf(protocol.ThrottlingQuotaExceeded)
+		}
 		rt.ErrorCode, rt.ErrorMessage = errorOf(it)
 		if found != nil {
 			rt.Topic, rt.TopicID = &found.Name, found.ID

@@ -22,6 +22,9 @@ func (k *Cluster) CreatePartitions(rq *request.Request, req *kmsg.CreatePartitio
 		if it.Code == protocol.None && total > raftmeta.MaxPartitionsPerRequest {
 			it = excessive
 		}
+		if it.Code == protocol.None && !req.ValidateOnly && !rq.Mutate(len(more.Replicas), rq.Version >= 3) {
+			it = itemOf(protocol.ThrottlingQuotaExceeded)
+		}
 		rt.ErrorCode, rt.ErrorMessage = errorOf(it)
 		if it.Code == protocol.None {
 			cmd.Topics, at = append(cmd.Topics, more), append(at, len(resp.Topics))

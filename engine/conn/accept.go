@@ -5,7 +5,9 @@ import (
 	"net/netip"
 	"syscall"
 
+	"millrace/engine/quota"
 	"millrace/internal/clock"
+	"millrace/internal/heap"
 	"millrace/internal/tlsio/stage"
 	"millrace/netio"
 )
@@ -16,6 +18,18 @@ type Limits struct {
 	Guests     int // of one core: connections that have not authenticated
 	Max, PerIP int
 	Of         map[netip.Addr]int // max.connections.per.ip.overrides
+	Rate       int                // max.connection.creation.rate
+	Listeners  []ListenerLimits   // by index
+}
+
+// ListenerLimits are max.connections and max.connection.creation.rate of one listener, within the broker's.
+type ListenerLimits struct{ Max, Rate int }
+
+// gate is what is counted of one listener.
+type gate struct {
+	open   int
+	rate   quota.Rate
+	resume clock.Instant // nothing is accepted until then
 }
 
 // admission decides about new connections. Only core 0 accepts, so only its admission counts.
@@ -25,13 +39,41 @@ type admission struct {
 	turn      int
 	byHost    map[string]int
 	listeners []int32 // fds by listener index
+
+	gates     []gate // the same
+	rate      quota.Rate
+	addresses quota.Addresses
+	held      heap.Heap[*Newcomer] // wait for one of the rates
 }
 
 // acceptPause is how long nothing is accepted after an error that may last.
 const acceptPause = clock.Instant(100_000_000)
 
 // Limit sets the limits.
-func (s *Set) Limit(l Limits) { s.admission.limits = l }
+func (s *Set) Limit(l Limits) {
+	a := &s.admission
+	a.limits, a.gates = l, append(a.gates, make([]gate, len(l.Listeners)-len(a.gates))...)
+	changed := a.rate.Limit(l.Rate)
+	for i, own := range l.Listeners {
+		changed = a.gates[i].rate.Limit(own.Rate) || changed
+	}
+	if changed {
+		s.releaseHeld()
+	}
+}
+
+// releaseHeld ends all waiting for rates.
+func (s *Set) releaseHeld() {
+	a := &s.admission
+	var due heap.Heap[*Newcomer]
+	for a.held.Len() > 0 {
+		due.Push(s.now, a.held.Pop(), nil)
+	}
+	a.held = due
+	for i := range a.gates {
+		a.gates[i].resume = 0
+	}
+}
 
 // Limits are those in force.
 func (s *Set) Limits() Limits { return s.admission.limits }
@@ -57,6 +99,10 @@ func (s *Set) Listen(fds []int32) {
 }
 
 func (s *Set) accept(listener int32) {
+	if gates := s.admission.gates; int(listener) < len(gates) && gates[listener].resume > s.now {
+		s.core.After(s.now+acceptPause, func() { s.accept(listener) })
+		return
+	}
 	if int(listener) < len(s.admission.listeners) && !s.stopping {
 		s.op(netio.Op{
 			Kind: netio.OpAccept, Fd: s.admission.listeners[listener],
@@ -88,18 +134,23 @@ func (s *Set) Accepted(d *netio.Completion) *Newcomer {
 }
 
 // Admit counts a newcomer in, or closes it because of a limit. It is counted by the address that
-// the kernel names at first: once the peer is gone, it names none.
+// the kernel names at first: once the peer is gone, it names none. Due has it when the rates of new
+// connections allow.
 func (s *Set) Admit(n *Newcomer) bool {
-	if s.stopping || !s.countIn(n.Host) {
+	if s.stopping || !s.countIn(n) {
 		s.close(n.Fd)
 		return false
 	}
 	return true
 }
 
-func (s *Set) countIn(host string) bool {
-	a := &s.admission
+func (s *Set) countIn(n *Newcomer) bool {
+	a, host := &s.admission, n.Host
 	open, limit, setting := a.total, a.limits.Max, "max.connections"
+	if open < limit {
+		open, limit = a.gates[n.Listener].open, a.limits.Listeners[n.Listener].Max
+		setting = "max.connections of the listener"
+	}
 	if open < limit {
 		open = a.byHost[host]
 		limit, setting = a.limits.of(host)
@@ -110,15 +161,57 @@ func (s *Set) countIn(host string) bool {
 			"open", open, "limit", limit, "setting", setting)
 		return false
 	}
+	from, ok := a.addresses.Take(s.now, host)
+	if !ok {
+		s.core.Stats.Refused++
+		s.core.Note("refusing connection", host, "too many new connections", "quota", quota.ConnectionsKey)
+		return false
+	}
 	a.total++
 	a.byHost[host]++
+	a.gates[n.Listener].open++
+	if from = max(from, s.turnAt(n.Listener), s.now); from > s.now {
+		s.core.Stats.Throttled[quota.Kinds].Add(int64(from - s.now))
+	}
+	a.held.Push(from, n, nil)
 	return true
 }
 
+// turnAt is when the rates of the broker and of a listener allow its next connection. While that is far off, further
+// ones are left in the kernel's backlog.
+func (s *Set) turnAt(listener int32) clock.Instant {
+	a := &s.admission
+	g := &a.gates[listener]
+	at := max(a.rate.Take(s.now), g.rate.Take(s.now))
+	if resume := at - 2*acceptPause; resume > s.now {
+		if g.resume <= s.now && int(listener) < len(a.listeners) {
+			s.cancelAccept(int(listener))
+		}
+		g.resume = resume
+	}
+	return at
+}
+
+func (s *Set) cancelAccept(listener int) {
+	s.op(netio.Op{
+		Kind: netio.OpCancel, Fd: s.admission.listeners[listener], Tag: tagNobody,
+		Target: netio.MakeTag(TagAccept, 0, uint32(listener)),
+	})
+}
+
+// Due is a newcomer that is to be adopted now, by any core; nil when there is none.
+func (s *Set) Due() *Newcomer {
+	if s.admission.held.Next() > s.now {
+		return nil
+	}
+	return s.admission.held.Pop()
+}
+
 // CountOut forgets a connection that Admit counted.
-func (s *Set) CountOut(host string) {
+func (s *Set) CountOut(host string, listener int32) {
 	a := &s.admission
 	a.total--
+	a.gates[listener].open--
 	if a.byHost[host]--; a.byHost[host] <= 0 {
 		delete(a.byHost, host)
 	}
@@ -131,7 +224,7 @@ func (s *Set) Counted() (connections, hosts int) { return s.admission.total, len
 // it waits a little.
 func (s *Set) acceptOn(listener, res int32) {
 	switch err := syscall.Errno(-min(res, 0)); err {
-	case 0, syscall.ECONNABORTED, syscall.EINTR, syscall.EAGAIN:
+	case 0, syscall.ECONNABORTED, syscall.EINTR, syscall.EAGAIN, syscall.ECANCELED:
 		s.accept(listener)
 	default:
 		if s.stopping {
@@ -146,12 +239,11 @@ func (s *Set) acceptOn(listener, res int32) {
 func (s *Set) Stop() {
 	s.stopping = true
 	for i, fd := range s.admission.listeners {
-		s.op(netio.Op{
-			Kind: netio.OpCancel, Fd: fd, Target: netio.MakeTag(TagAccept, 0, uint32(i)), Tag: tagNobody,
-		})
+		s.cancelAccept(i)
 		s.close(fd)
 	}
 	s.admission.listeners = nil
+	s.releaseHeld()
 }
 
 // NextOf spreads accepted connections over so many cores.

@@ -39,6 +39,8 @@ type Conn struct {
 	due   responses
 	out   output
 
+	throttle throttle
+
 	// What handlers remember of a connection.
 	Failures  uint64 // those that the last Fetch was told of
 	ToldReset bool   // it has set offsets from outside a group, and the log says so
@@ -120,7 +122,7 @@ func (s *Set) take() *Conn {
 func (s *Set) Adopt(n *Newcomer) {
 	if s.stopping {
 		s.close(n.Fd)
-		s.core.Gone(n.Host)
+		s.core.Gone(n.Host, n.Listener)
 		return
 	}
 	cn := s.take()
@@ -187,6 +189,7 @@ func (s *Set) reap(cn *Conn) {
 	clear(cn.out.pieces)
 	cn.out.pieces = cn.out.pieces[:0]
 	s.close(cn.fd)
+	s.muted.Remove(&cn.throttle.slot)
 	cn.phase = phaseFree
 	if cn.Left != nil {
 		s.released = append(s.released, cn.Left)
@@ -194,7 +197,7 @@ func (s *Set) reap(cn *Conn) {
 	}
 	s.live--
 	s.free = append(s.free, cn.slot)
-	s.core.Gone(cn.session.Host)
+	s.core.Gone(cn.session.Host, cn.session.Listener)
 }
 
 func (s *Set) close(fd int32) { s.op(netio.Op{Kind: netio.OpClose, Fd: fd, Tag: tagNobody}) }

@@ -94,42 +94,23 @@ func TestPauses(t *testing.T) {
 	}
 }
 
-// spender lets a session take a request each second.
-type spender struct{ bytes int }
-
-func (b *spender) Take(now clock.Instant, bytes int) clock.Instant {
-	b.bytes += bytes
-	return now + 1_000_000_000
-}
-
-// A session is made once, follows the client's id, and its budget decides when it is read again.
+// A session is made once, and follows the client's id.
 func TestSession(t *testing.T) {
 	w := newWorld(t, 64<<20)
 	k := w.connect(1)
-	budget := &spender{}
 	cn := w.s.slots[0]
-	cn.session.Budget = budget
 	one, two := request(protocol.Produce, 1, "a", 10), request(protocol.Produce, 2, "b", 10)
 	k.in = slices.Concat(one, one, two)
-	for n := 1; n <= 3; n++ {
-		if w.run(); len(w.asked) != n {
-			t.Fatalf("%d requests after %d seconds", len(w.asked), n-1)
-		}
-		w.now += 1_000_000_000
-	}
+	w.run()
 	a, b := w.asked[0].session, w.asked[2].session
 	if a != w.asked[1].session || a.ClientID != "a" || b.ClientID != "b" || b.Host != "10.0.0.1" || b.Principal != Anonymous {
 		t.Errorf("sessions %+v, %+v", a, b)
-	}
-	if budget.bytes != len(k.in)+3*len(one) {
-		t.Errorf("%d bytes were charged", budget.bytes)
 	}
 	if cn.identify(make([]byte, clientIDKept+1)); cn.session != b {
 		t.Error("a connection holds a long client id")
 	}
 	cn.session.Principal = ""
 	k.in = append(request(protocol.ApiVersions, 3, "b", 0), request(protocol.Metadata, 4, "b", 0)...)
-	cn.session.Budget = nil
 	for w.run(); len(w.asked) > 0; w.run() {
 		w.answer(0, 4)
 	}

@@ -125,8 +125,8 @@ func (s *Set) admit(cn *Conn, frame []byte) *Frame {
 	st := &s.core.Stats.APIs[f.Key]
 	st.Requests++
 	st.BytesIn += uint64(bytes)
-	if f.Session.Budget != nil {
-		s.charge(cn, f.Session, bytes)
+	if s.quotas.On() {
+		s.meter(cn, f, bytes)
 	}
 	return f
 }

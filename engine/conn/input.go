@@ -66,6 +66,9 @@ func (s *Set) Read(cn *Conn, behind bool) (ended bool) {
 	in := &cn.in
 	switch {
 	case !cn.open() || in.op != opNone || cn.paused != 0 || s.stopping:
+		if cn.paused&PauseBudget != 0 && cn.open() && in.op == opNone {
+			s.rest(cn)
+		}
 		return false
 	case cn.phase == phaseEnded:
 		s.endWhenAnswered(cn)

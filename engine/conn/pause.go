@@ -16,7 +16,7 @@ const (
 	PauseOrder   Pause = 1 << iota // its next request must wait for responses to earlier ones (I1)
 	PauseMany                      // maxInFlight of its requests wait for responses, or memory for those is short
 	PauseMoving                    // a Produce waits for a partition that moves between cores
-	PauseBudget                    // it has used up what its Session may
+	PauseBudget                    // it is muted for a quota
 	PauseStorage                   // it produces, and storage is behind
 	PauseMemory                    // there is no memory for its next bytes
 	PauseLarge                     // nor, now, for the rest of its large frame
@@ -69,6 +69,8 @@ func (s *Set) Unpause(to Ref, why Pause) {
 func (s *Set) mustWait(cn *Conn, b []byte) Pause {
 	size, key := int64(binary.BigEndian.Uint32(b)), protocol.Key(binary.BigEndian.Uint16(b[4:]))
 	switch {
+	case s.quotas.On() && key == protocol.Produce && s.queues(cn):
+		return PauseBudget
 	case cn.due.all() >= maxInFlight:
 		return PauseMany // until the client has taken some
 	case cn.due.count() == 0:

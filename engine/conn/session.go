@@ -1,7 +1,5 @@
 package conn
 
-import "millrace/internal/clock"
-
 // Anonymous is who does not say who he is.
 const Anonymous = "User:ANONYMOUS"
 
@@ -15,14 +13,6 @@ type Session struct {
 	Host      string // the client's address, without port
 	Local     string // the address that it connected to
 	Listener  int32  // by index
-	Budget    Budget // nil: it may take what it wants
-}
-
-// Budget bounds what a session takes, alone or with others.
-type Budget interface {
-	// Take charges the bytes of a request, and says until when the connection is not read for
-	// it; an instant in the past is no pause.
-	Take(now clock.Instant, bytes int) clock.Instant
 }
 
 // clientIDKept is how long a client id may be that a connection remembers. Longer ones are
@@ -40,15 +30,4 @@ func (cn *Conn) identify(clientID []byte) *Session {
 		cn.session = &changed
 	}
 	return &changed
-}
-
-// charge has the session's budget decide how soon the connection is read again.
-func (s *Set) charge(cn *Conn, ses *Session, bytes int) {
-	until := ses.Budget.Take(s.now, bytes)
-	if until <= s.now {
-		return
-	}
-	to := Ref{cn.slot, cn.gen, 0}
-	s.pause(cn, PauseBudget)
-	s.core.After(until, func() { s.Unpause(to, PauseBudget) })
 }

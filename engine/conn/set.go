@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"millrace/engine/tlsbuf"
+	"millrace/engine/quota"
 	"millrace/internal/admin/status"
 	"millrace/internal/arena"
 	"millrace/internal/clock"
@@ -41,7 +42,7 @@ type Core struct {
 
 	Yield func(n int) bool // has storage give up memory that it only keeps for readers
 	Short func() bool      // memory is short on some core
-	Gone  func(host string)
+	Gone  func(host string, listener int32)
 	After func(at clock.Instant, fn func())
 	Note  func(what, host, why string, figures ...any) // a line of the log, at a limited rate
 
@@ -80,6 +81,8 @@ type Set struct {
 
 	sealed     tlsbuf.Buffers
 	handshakes handshakes
+	quotas quota.Meters
+	muted  heap.Heap[*Conn]
 }
 
 // New makes an empty set.
@@ -109,6 +112,7 @@ func (s *Set) Resume() {
 		}
 		s.waiting = s.waiting[:0]
 	}
+	s.unmute()
 	s.large.resume(s)
 }
 
@@ -135,7 +139,7 @@ func (s *Set) Wakes() clock.Instant {
 	if s.ready.Len() > 0 || len(s.released) > 0 {
 		return s.now
 	}
-	next := s.large.wakes(s.now)
+	next := min(s.large.wakes(s.now), s.muted.Next(), s.admission.held.Next())
 	if len(s.waiting) > 0 {
 		next = min(next, s.retry)
 	}

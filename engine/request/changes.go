@@ -92,6 +92,8 @@ func (rq *Request) tellChanges(resp kmsg.Response) {
 		rq.tellACLsCreated(rq.Message.(*kmsg.CreateACLsRequest), resp)
 	case *kmsg.DeleteACLsResponse:
 		rq.tellACLsDeleted(resp)
+	case *kmsg.AlterClientQuotasResponse:
+		rq.tellQuotas(rq.Message.(*kmsg.AlterClientQuotasRequest), resp)
 	case *kmsg.DeleteRecordsResponse:
 		rq.tellTrimmed(resp)
 	case *kmsg.DeleteGroupsResponse:

@@ -75,6 +75,11 @@ func (rq *Request) Audit(e audit.Event) {
 	rq.core.Audit.Add(rq.Session, e)
 }
 
+// Mutate is conn.Set.Mutate for the request's client.
+func (rq *Request) Mutate(partitions int, strict bool) (may bool) {
+	return rq.core.Net.Mutate(rq.Conn(), partitions, strict)
+}
+
 // Answer sends resp, whose version is set to the request's.
 func (rq *Request) Answer(resp kmsg.Response) {
 	rq.tellChanges(resp)
@@ -93,7 +98,7 @@ func (rq *Request) amend(resp kmsg.Response) {
 func (rq *Request) send(resp kmsg.Response) {
 	rq.amend(resp)
 	rq.core.Count(rq.Key, errorsOf(resp)...)
-	rq.core.Net.RespondCopy(rq.to, rq.encode(rq.core.frame[:0], resp))
+	rq.core.Net.RespondCopy(rq.to, rq.encode(rq.core.frame[:0], resp, rq.core.Net.ThrottleMillis(rq.Conn())))
 	if rq.in != nil {
 		rq.core.recycle(rq.in)
 	}
@@ -107,7 +112,10 @@ func (rq *Request) Reply() func(kmsg.Response) {
 	return rq.Answer
 }
 
-func (rq *Request) encode(dst []byte, resp kmsg.Response) []byte {
+func (rq *Request) encode(dst []byte, resp kmsg.Response, throttleMillis int32) []byte {
+	if r, has := resp.(kmsg.SetThrottleResponse); has {
+		r.SetThrottle(throttleMillis)
+	}
 	resp.SetVersion(rq.Version)
 	return protocol.Encode(dst, rq.correlation, resp)
 }
@@ -126,10 +134,11 @@ func (rq *Request) AnswerFrom(size int, build func() kmsg.Response) {
 		frame []byte
 		codes []protocol.Code
 	}
+	throttleMillis := rq.core.Net.ThrottleMillis(rq.Conn())
 	rq.core.Work(func() any {
 		resp := build()
 		rq.amend(resp)
-		return built{rq.encode(nil, resp), errorsOf(resp)}
+		return built{rq.encode(nil, resp, throttleMillis), errorsOf(resp)}
 	}, func(v any) {
 		b := v.(built)
 		rq.core.Count(rq.Key, b.codes...)

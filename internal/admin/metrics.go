@@ -189,6 +189,13 @@ func (e *emitter) core(c *status.Core, id string) {
 	count("bad_frames_total", "Connections closed for bytes that are no request.", c.BadFrames)
 	e.logins(&c.Logins, id)
 	now("connections_paused", "Connections not read at present, for back-pressure.", int64(c.PausedReads))
+	now("quota_buckets", "Users and client ids whose rates are measured, once for each quota.", int64(c.QuotaBuckets))
+	for i, t := range c.Throttled {
+		e.counter("millrace_quota_throttles_total", "Times that a connection had to wait for a quota.",
+			float64(t.Times), "core", id, "quota", status.Throttles[i])
+		e.counter("millrace_quota_throttle_seconds_total", "For how long, all connections together.",
+			float64(t.Nanos)/1e9, "core", id, "quota", status.Throttles[i])
+	}
 	now("fetches_parked", "Fetches that wait for data.", int64(c.ParkedFetches))
 	now("partitions", "Partitions that the core owns.", int64(c.Partitions))
 	count("rebalances_total", "Rebalances of consumer groups that began.", c.Rebalances)

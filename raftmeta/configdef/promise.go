@@ -44,8 +44,7 @@ var promised = []family{
 	{"stored passwords are encrypted", []string{
 		"password.encoder.secret", "password.encoder.old.secret"}},
 	{"clients are held to a limit", []string{
-		"quota.producer.default", "quota.consumer.default", "client.quota.callback.class",
-		"max.connection.creation.rate"}},
+		"quota.producer.default", "quota.consumer.default", "client.quota.callback.class"}},
 	{"old records are kept in remote storage", []string{"remote.log.storage.system.enable"}},
 	{"a directory gets no new partitions", []string{"cordoned.log.dirs"}},
 }
@@ -128,7 +127,7 @@ func promiseOf(name string) string {
 			}
 		}
 	}
-	if base != name && strings.HasPrefix(base, "max.connection") {
+	if base != name && strings.HasPrefix(base, "max.connection") && !limitsListener(name) {
 		return "a listener has a limit of its own"
 	}
 	return ""

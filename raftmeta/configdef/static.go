@@ -42,7 +42,7 @@ func CheckStatic(values map[string]string) ([]Idle, error) {
 		if d.Acts() && (ofLogins(d.name) || ofTLS(d.name)) {
 			continue
 		}
-		if !d.Acts() || d.name != name {
+		if !d.Acts() || d.name != name && !limitsListener(name) {
 			idle = append(idle, Idle{name, "nothing here depends on it"})
 		}
 	}

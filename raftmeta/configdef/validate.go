@@ -70,7 +70,7 @@ func ValidateBroker(values map[string]string) raftmeta.Item {
 		if d == nil {
 			return bad(protocol.InvalidConfig, "Unknown config name: "+name)
 		}
-		if !d.Dynamic() || d.name != name {
+		if !d.Dynamic() || d.name != name && !limitsListener(name) {
 			static = append(static, name)
 		}
 	}

@@ -146,6 +146,9 @@ type Core struct {
 
 	APIs []API // by API key
 
+	Throttled    [len(Throttles)]Throttle
+	QuotaBuckets int // now
+
 	MessagesIn     uint64 // records appended by producers
 	BytesIn        uint64 // bytes of their batches
 	BytesOut       uint64 // bytes of batches sent to consumers
