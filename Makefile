@@ -105,6 +105,10 @@ chaos-cluster: build ## RUNS times 30 s of faults against three brokers in netwo
 txn-check: ## transactions while the broker is killed RUNS times, in each of their states (IO=uring, epoll): none lost, torn, doubled or seen too early
 	go run ./test/txn -n $(RUNS) -io $(IO) -v
 
+.PHONY: quota-check
+quota-check: ## 50 clients share each quota on 4 cores: within 10 % of it over ten seconds
+	go test -count=1 -v -run TestQuotasMeasured ./test/broker -args -quotas
+
 diff-kafka: build ## ask a real Apache Kafka anew what test/diff has recorded, and Millrace the same (PEER_ADDR=HOST:PORT: that Kafka)
 	go run ./test/diff -kafka $(or $(PEER_ADDR),start) -bin bin/millrace
 

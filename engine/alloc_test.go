@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"runtime/debug"
 	"testing"
+
+	"millrace/engine/quota"
 )
 
 // Steps of steady produce and fetch allocate nothing.
@@ -13,6 +15,9 @@ func TestStepsAllocateNothing(t *testing.T) {
 		r := newRig(t, cores)
 		if r.create("t", 2); cores == 3 {
 			r.grant(readsT, writesT)
+			for _, key := range quota.Keys {
+				r.limit(key, 1e9)
+			}
 		}
 		a, b := r.connect(0), r.connect(0)
 		put := formatter.AppendRequest(nil, produceRequest("t", 0, records(8, "value")), 1)

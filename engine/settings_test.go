@@ -350,4 +350,7 @@ func TestLimitsOfConnections(t *testing.T) {
 	let(50)
 	set("max.connections", "20")
 	let(20)
+	set("listener.name.other.max.connections", "3")
+	set("listener.name.plaintext.max.connections", "9")
+	let(9)
 }
