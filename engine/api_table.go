@@ -122,6 +122,7 @@ func init() {
 	apis[protocol.RemoveRaftVoter] = api{by((*admin.Cluster).RemoveRaftVoter), alone}
 	apis[protocol.DescribeClientQuotas] = api{by((*admin.Cluster).DescribeClientQuotas), alone}
 	apis[protocol.AlterClientQuotas] = api{by((*admin.Cluster).AlterClientQuotas), alone}
+	apis[protocol.AlterReplicaLogDirs] = api{by((*admin.Cluster).AlterReplicaLogDirs), alone}
 	for key := range apis {
 		rules[key] = apis[key].rule
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // configureStorage hands settings that may change while the broker runs to storage: those of
-// the log cleaner, and how long producers are remembered.
+// the log cleaner, how fast partitions are copied, and how long producers are remembered.
 func (c *Core) configureStorage() {
 	if c.shard == nil { // a core that is tested without storage
 		return
@@ -23,6 +23,7 @@ func (c *Core) configureStorage() {
 		return f
 	}
 	c.shard.ForgetProducers(c.configs.Int64(img, "producer.id.expiration.ms"))
+	c.shard.LimitRelocations(c.configs.Limit(img, "replica.alter.log.dirs.io.max.bytes.per.second"))
 	d := segment.DefaultCleaner()
 	c.shard.ConfigureCleaner(segment.CleanerConfig{
 		Disabled:       !c.configs.Bool(img, "log.cleaner.enable"),

@@ -66,7 +66,6 @@ type moveCounts struct {
 
 // requestMove begins a move; on core 0. done runs there when it is over.
 func (c *Core) requestMove(topic string, index int32, to int, done func(err error)) {
-	m := &c.moves
 	top := c.topics.byName[topic]
 	if !top.has(index) {
 		done(ErrNoPartition)
@@ -76,23 +75,51 @@ func (c *Core) requestMove(topic string, index int32, to int, done func(err erro
 	switch {
 	case to < 0 || to >= c.cfg.Journals:
 		done(ErrNoCore)
-	case m.busy || c.stopping:
+	case c.moves.busy || c.stopping:
 		done(ErrMoving)
 	case core == to:
 		done(nil)
 	default:
-		m.busy = true
-		m.number++
-		number := m.number
-		c.call(core, func(on *Core) {
-			on.moveAway(number, tp, to, func(from *Core, err error) {
-				from.call(0, func(c *Core) {
-					c.moves.busy = false
-					done(err)
-				})
+		c.beginMove(tp, core, to, done)
+	}
+}
+
+// beginMove does so when no other one is on its way.
+func (c *Core) beginMove(tp protocol.TopicPartition, core, to int, done func(err error)) {
+	c.moves.busy = true
+	c.moves.number++
+	number := c.moves.number
+	c.call(core, func(on *Core) {
+		on.moveAway(number, tp, to, func(from *Core, err error) {
+			from.call(0, func(c *Core) {
+				c.moves.busy = false
+				done(err)
 			})
 		})
-	}
+	})
+}
+
+// endRelocation asks for the move of a partition to the core that it is on: by that it changes over to the copy of
+// its files in another log directory (segment/relocation.go).
+func (c *Core) endRelocation(tp protocol.TopicPartition) {
+	home := c.id
+	c.moves.askFrom = clock.Never
+	c.call(0, func(c *Core) {
+		done := func(err error) {
+			c.call(home, func(c *Core) {
+				if c.moves.askFrom = 0; errors.Is(err, ErrMoveFailed) { // its clients may have waited in vain
+					c.moves.askFrom = c.now.Mono + closedPatience
+				} else if err != nil {
+					c.moves.askFrom = c.now.Mono + starvedPause
+				}
+			})
+		}
+		if c.moves.busy || c.stopping {
+			done(ErrMoving)
+			return
+		}
+		c.beginMove(tp, home, home, done)
+	})
 }
 
 // moveAway begins the move on the core that has the partition.
@@ -215,13 +242,13 @@ func (c *Core) handOver(out *moveOut) {
 	t.parts[part.Log.User] = nil
 	t.free = append(t.free, part.Log.User)
 	counts := moveCounts{part.messagesIn, part.bytesIn, part.bytesOut, part.Leader}
-	c.call(out.to, func(on *Core) {
-		on.acceptPartition(handoff, counts, func(on *Core) { on.call(from, func(c *Core) { done(c, nil) }) })
-	})
 	c.reads.wake(c, part)
 	if co != nil {
 		co.Leave(part.tp.Partition, false)
 	}
+	c.call(out.to, func(on *Core) { // last: it may be this one
+		on.acceptPartition(handoff, counts, func(on *Core) { on.call(from, func(c *Core) { done(c, nil) }) })
+	})
 }
 
 // acceptPartition makes a partition this core's.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"millrace/engine/conn"
+	"millrace/internal/clock"
 	"millrace/protocol"
 )
 
@@ -12,6 +13,8 @@ type moves struct {
 	busy   bool   // core 0: a move is on its way
 	number uint64 // core 0: of the last one
 	out    *moveOut
+
+	askFrom clock.Instant // when endRelocation may be called again
 
 	tp       protocol.TopicPartition // that is closed
 	closed   bool

@@ -80,7 +80,9 @@ func TestQuotaRates(t *testing.T) {
 		}},
 		{"mutations", "controller_mutation_rate", 10, 100, func(*rig, int, protocol.TopicID) greedy {
 			return greedy{func() kmsg.Request { topics++; return createRequest(7, fmt.Sprint("t", topics), 1) },
-				func(resp kmsg.Response) int { return max(int(resp.(*kmsg.CreateTopicsResponse).Topics[0].NumPartitions), 0) }}
+				func(resp kmsg.Response) int {
+					return max(int(resp.(*kmsg.CreateTopicsResponse).Topics[0].NumPartitions), 0)
+				}}
 		}},
 	} {
 		r := newRig(t, 4, 1)

@@ -132,6 +132,18 @@ func (l local) DeleteBefore(offset int64, then func(code protocol.Code)) {
 	c.await(last, everywhere)
 }
 
+// Relocate is part of admin.Partition.
+func (l local) Relocate(root string) protocol.Code {
+	if l.p.Log.Fault() != nil {
+		return protocol.KafkaStorageError
+	}
+	l.c.shard.Relocate(l.p.Log, root)
+	return protocol.None
+}
+
+// Future is part of admin.Partition.
+func (l local) Future() (root string, bytes, lag int64) { return l.c.shard.Future(l.p.Log) }
+
 // Marks is part of coord.Log.
 func (l local) Marks() coord.Marks {
 	m := l.p.Log.Marks()

@@ -52,6 +52,9 @@ func (c *Core) settle() {
 			c.reads.readCold(c, w.sub, w.read, r)
 		}
 	}
+	if l := c.shard.Relocated(); l != nil && c.now.Mono >= c.moves.askFrom {
+		c.endRelocation(l.TP)
+	}
 	if c.moves.out != nil { // last: it may wait for any of these
 		c.moveStep()
 	}

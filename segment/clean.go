@@ -109,7 +109,7 @@ func (s *Shard) judge(l *Log, all bool) compact.State {
 // consider is the cleaner's part of a walk over all logs.
 func (s *Shard) consider(l *Log) {
 	c := &s.clean
-	if !l.cfg.Compact || l.clean.bad || c.cfg.Disabled || s.move.log == l {
+	if !l.cfg.Compact || l.clean.bad || c.cfg.Disabled || s.move.log == l || s.relocating(l) {
 		return
 	}
 	c.logs++
@@ -139,7 +139,7 @@ func (s *Shard) choose() {
 		c.asked = s.now.Mono.Add(max(c.backoff(), time.Second))
 	}
 	if best != nil && !best.dropped && best != s.move.log && !best.cutting && c.now == nil && !c.cfg.Disabled &&
-		!s.draining && s.now.Mono >= c.full {
+		!s.relocating(best) && !s.draining && s.now.Mono >= c.full {
 		c.queued = !s.shared.cleaners.take(s.core, c.cfg.Threads)
 		if !c.queued {
 			s.startRound(best, state)

@@ -62,7 +62,7 @@ func (s *Shard) Next() clock.Instant {
 		at = s.roundWake() // there are no more rounds of retention
 	}
 	at = min(at, s.rm.Next(s.now.Mono, s.draining), s.j.Next(s.draining && s.quiet()), s.nextWait(),
-		s.rd.next(s.now.Mono))
+		s.rd.next(s.now.Mono), s.relocationWakes())
 	if s.full {
 		at = min(at, s.fullUntil)
 	}
@@ -88,7 +88,7 @@ func (s *Shard) busyNow() bool {
 		return true
 	case s.checkpoint.state == checkpointIdle && s.cut.busy():
 		return true
-	case s.retention.running, s.verify.on && !s.verify.running && !s.draining:
+	case s.retention.running, s.verify.on && !s.verify.running && !s.draining && s.move.stage < MoveSettling:
 		return true
 	}
 	return s.j.Old() && s.shared.released.Load()

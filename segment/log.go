@@ -46,6 +46,7 @@ type Log struct {
 	aborts         bool // it has markers of aborted transactions, or had some
 	advanced       bool
 	root           string // data directory of its files
+	destination    string // the one that they are wanted in, while relocations have the log
 	dropped        bool
 	fault          error // why it is set aside, nil: it is not
 	future         bool  // it was told that records from the future hold retention

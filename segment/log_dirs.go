@@ -1,7 +1,7 @@
 package segment
 
 // Partitions may be spread over several data directories; the first has the journals and
-// checkpoints, too. A partition stays where its directory was made. One that has none yet,
+// checkpoints, too. A partition is where its directory is (relocation.go). One that has none yet,
 // because all of it is in the journal, goes where the fewest are.
 
 // logDirs counts the partitions of each data directory, under the shared lock.

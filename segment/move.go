@@ -66,10 +66,12 @@ func (s *Shard) frozen(l *Log) bool {
 	return l.cutting || s.move.log == l && s.move.stage >= MoveSettling && s.move.stage <= MoveDone
 }
 
-// BeginMove begins to bring a log to another core. False: another move is on its way.
+// BeginMove begins to bring a log to another core, or to this one if it is Relocated. False: another
+// move is on its way.
 func (s *Shard) BeginMove(l *Log, to int) bool {
-	invariant.Check(l.host == s && !l.dropped && to != s.core && to < s.cores)
-	if s.move.log != nil || s.draining || s.err != nil || l.fault != nil || l.cutting {
+	invariant.Check(l.host == s && !l.dropped && to < s.cores)
+	if s.move.log != nil || s.draining || s.err != nil || l.fault != nil || l.cutting ||
+		to == s.core && s.Relocated() != l {
 		return false
 	}
 	s.move = moving{log: l, to: to}
@@ -112,7 +114,8 @@ func (s *Shard) moveTurn() {
 		return
 	}
 	l := m.log
-	if l.left() || s.draining {
+	relocates := m.to == s.core
+	if l.left() || s.draining || relocates && !(s.relocating(l) && s.reloc.now.wanted()) {
 		m.enter(MoveFailed)
 		return
 	}
@@ -124,7 +127,7 @@ func (s *Shard) moveTurn() {
 			m.enter(MoveReady)
 		}
 	case MoveSettling:
-		if s.settled(l, m.last) && s.unused(l) {
+		if s.settled(l, m.last) && s.unused(l) && !(relocates && (s.reloc.now.running || s.verify.running)) {
 			s.writeMove()
 		}
 	}
@@ -221,15 +224,22 @@ func (s *Shard) writeMove() {
 	m.rec, m.mark = s.takeWhole(&t, m.log, m.to, math.MaxInt64), new(manifest.Mark)
 	m.enter(MoveWriting)
 	sh, rec, mark := s.shared, m.rec, m.mark
-	s.job(jobMove, nil, func() any {
-		if err := t.Run(); err != nil {
-			return moveResult{err, true}
-		}
+	commit := func() moveResult {
 		if mutant.MoveEarly {
 			return moveResult{}
 		}
 		void, err := sh.putRecord(rec, mark)
 		return moveResult{err, void}
+	}
+	if m.to == s.core {
+		s.writeRelocation(t.Run, commit)
+		return
+	}
+	s.job(jobMove, nil, func() any {
+		if err := t.Run(); err != nil {
+			return moveResult{err, true}
+		}
+		return commit()
 	})
 }
 
@@ -257,13 +267,16 @@ type Handoff struct {
 	mark  *manifest.Mark
 	root  string
 	clean logClean
+
+	destination string
 }
 
 // TakeMoved ends a move that is MoveDone: this shard has the log no more.
 func (s *Shard) TakeMoved() *Handoff {
 	m, l := &s.move, s.move.log
 	invariant.Check(m.stage == MoveDone)
-	p := &Handoff{TP: l.TP, Topic: l.Topic, rec: m.rec, mark: m.mark, root: l.root, clean: l.clean}
+	p := &Handoff{TP: l.TP, Topic: l.Topic, rec: m.rec, mark: m.mark, root: l.root, clean: l.clean,
+		destination: l.destination}
 	s.leave(l)
 	for _, g := range l.segs {
 		s.files.close(g)
@@ -285,6 +298,9 @@ func (s *Shard) Import(p *Handoff, cfg LogConfig) *Log {
 	invariant.Checkf(rule == "", "segment: %s-%d came with wrong %s", p.Topic, p.TP.Partition, rule)
 	l.recovered()
 	l.clean = p.clean
+	if p.destination != "" {
+		s.Relocate(l, p.destination)
+	}
 	p.mark.Set(s.core, s.checkpoint.number)
 	return l
 }

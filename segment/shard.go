@@ -52,6 +52,7 @@ type Shard struct {
 	clean      cleaner
 	move       moving
 	cut        truncations
+	reloc      relocations
 
 	work
 
@@ -77,6 +78,7 @@ type shared struct {
 	recoveryBacklog atomic.Bool   // until then nothing more is taken: they hold more than all may
 	wrote           atomic.Int64  // when some core last wrote to its journal, monotonic
 	written         atomic.Uint64 // bytes, by all of them
+	relocated       atomic.Int64  // when what was copied between data directories is paid for, monotonic
 	failed          atomic.Bool   // some core's storage latched
 	manifest        *manifest.Store
 	owners          partdir.Owners // of partitions' directories
@@ -116,6 +118,7 @@ func (s *Shard) Turn(now clock.Now, out *Effects) {
 		s.takeReleased()
 		s.makeJournal()
 		s.retentionTurn()
+		s.relocateTurn()
 		s.moveTurn()
 		s.truncateTurn()
 		s.flush(out)
@@ -183,6 +186,11 @@ func (s *Shard) JobDone(id uint32, v any) {
 		s.roundAnswer(job.arg.(*cleaning), v.(cleaned))
 	case jobMove:
 		s.moveWritten(v.(moveResult))
+	case jobRelocate:
+		err, _ := v.(error)
+		s.copiedStep(job.arg.(relocationStep), err)
+	case jobSwitch:
+		s.relocationWritten(v.(relocationResult))
 	case jobTruncate:
 		s.truncated(v.(moveResult))
 	case jobFill:

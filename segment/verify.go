@@ -39,7 +39,7 @@ type missingFile struct {
 // verifyTurn starts the next job.
 func (s *Shard) verifyTurn() {
 	v := &s.verify
-	if !v.on || v.running || s.draining {
+	if !v.on || v.running || s.draining || s.move.stage >= MoveSettling { // files may be about to move
 		return
 	}
 	var list []expected

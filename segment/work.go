@@ -49,6 +49,8 @@ const (
 	jobTruncate
 	jobFill
 	jobLook
+	jobRelocate
+	jobSwitch
 )
 
 // jobOf is a job on its way, and what its answer is about.

@@ -25,6 +25,7 @@ func (k *Cluster) DescribeLogDirs(rq *request.Request, req *kmsg.DescribeLogDirs
 			found = append(found, h)
 			all = append(all, on(top, index, nil, func(part Partition, ok func()) {
 				h.root, h.bytes = part.Log().Root(), part.Log().Bytes()
+				h.future, h.copied, h.lag = part.Future()
 				ok()
 			}))
 		}
@@ -66,6 +67,9 @@ type held struct {
 	index int32
 	root  string
 	bytes int64
+
+	future      string // where they are being copied to
+	copied, lag int64
 }
 
 func (k *Cluster) answerLogDirs(rq *request.Request, topics []kmsg.DescribeLogDirsResponseDirTopic, ends []int,
@@ -78,11 +82,13 @@ func (k *Cluster) answerLogDirs(rq *request.Request, topics []kmsg.DescribeLogDi
 		for i := range topics {
 			topic := topics[i]
 			for ; at < ends[i]; at++ {
-				if found[at].root != root {
+				h := found[at]
+				p := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: h.index, Size: h.bytes}
+				if h.future == root {
+					p.Size, p.OffsetLag, p.IsFuture = h.copied, h.lag, true
+				} else if h.root != root {
 					continue
 				}
-				p := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-				p.Partition, p.Size = found[at].index, found[at].bytes
 				topic.Partitions = append(topic.Partitions, p)
 			}
 			if len(topic.Partitions) > 0 {

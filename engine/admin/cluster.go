@@ -79,14 +79,19 @@ type Options struct {
 type Cluster struct {
 	core Core
 	Options
-	pids   producerIDs
-	served []kmsg.ApiVersionsResponseApiKey // what every new connection asks for
+	logDirs []string // Dirs, as clients know them
+	pids    producerIDs
+	served  []kmsg.ApiVersionsResponseApiKey // what every new connection asks for
 }
 
 // New makes the Cluster of a core.
 func New(core Core, o Options) *Cluster {
 	o.Configs.LogLevel = func() string { return logLevel(o.Log.Level) }
-	return &Cluster{core: core, Options: o}
+	k := &Cluster{core: core, Options: o}
+	for _, dir := range o.Dirs {
+		k.logDirs = append(k.logDirs, LogDir(dir))
+	}
+	return k
 }
 
 // Endpoint is where a client finds a broker, by the listener that it came in on. False: nowhere.

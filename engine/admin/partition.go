@@ -20,6 +20,9 @@ type Partition interface {
 	Find(time int64, then func(r segment.Result))
 	// DeleteBefore deletes the records before an offset; then runs when they cannot come back.
 	DeleteBefore(offset int64, then func(code protocol.Code))
+	// Relocate and Future are those of segment.Shard.
+	Relocate(root string) protocol.Code
+	Future() (root string, bytes, lag int64)
 }
 
 // PartitionWork is what a request wants of a partition, on the core that has it.

@@ -239,6 +239,17 @@ func (o *Owners) MoveAway(files vfs.FS, dir, id, gone string) error {
 	return files.SyncDir(filepath.Dir(dir))
 }
 
+// MoveIn gives a directory that was made elsewhere the name of its partition.
+func (o *Owners) MoveIn(files vfs.FS, from, dir string) error {
+	lock := o.lock(dir)
+	lock.Lock()
+	defer lock.Unlock()
+	if err := files.Rename(from, dir); err != nil {
+		return err
+	}
+	return files.SyncDir(filepath.Dir(dir))
+}
+
 // Sync makes a partition's directory durable, whosever it is by now.
 func (o *Owners) Sync(files vfs.FS, dir string) error {
 	lock := o.lock(dir)

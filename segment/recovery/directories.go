@@ -10,6 +10,7 @@ import (
 	"millrace/protocol"
 	"millrace/segment/manifest"
 	"millrace/segment/partdir"
+	"millrace/segment/relocate"
 )
 
 // dirEntry is one directory under log/.
@@ -26,21 +27,15 @@ type dirEntry struct {
 // CheckDirs moves away what is not in the image, and checks that what should be
 // there is.
 func (d *Directory) CheckDirs() error {
-	var all []dirEntry
-	for _, root := range d.o.Dirs {
-		names, err := d.o.FS.List(partdir.Root(root))
-		if err != nil {
-			return fmt.Errorf("segment: list %s: %w", partdir.Root(root), err)
-		}
-		for _, name := range names {
-			all = append(all, dirEntry{root: root, name: name})
-		}
+	all, err := d.listDirs()
+	if err != nil {
+		return err
 	}
 	byName := make(map[string]*Topic, len(d.o.Topics))
 	for i := range d.o.Topics {
 		byName[d.o.Topics[i].Name] = &d.o.Topics[i]
 	}
-	err := parallel.Do(len(all), d.o.Workers(8), func(i int) error {
+	err = parallel.Do(len(all), d.o.Workers(8), func(i int) error {
 		e := &all[i]
 		if e.topic, e.partition, _ = partdir.ParseName(e.name); e.topic == "" || d.isKnown(e, byName) {
 			return nil
@@ -85,6 +80,32 @@ func (d *Directory) CheckDirs() error {
 		kept[e.name], d.Places[e.name] = e, e.root
 	}
 	return nil
+}
+
+// listDirs has no copies between data directories: those have taken their place, or are to be deleted.
+func (d *Directory) listDirs() (all []dirEntry, err error) {
+	for _, root := range d.o.Dirs {
+		names, err := d.o.FS.List(partdir.Root(root))
+		if err != nil {
+			return nil, fmt.Errorf("segment: list %s: %w", partdir.Root(root), err)
+		}
+		for _, name := range names {
+			if name, err = relocate.Recover(d.o.FS, d.o.Dirs, root, name, d.nameOf); err != nil {
+				return nil, fmt.Errorf("segment: a copy of a partition in %s: %w", root, err)
+			}
+			all = append(all, dirEntry{root: root, name: name})
+		}
+	}
+	return all, nil
+}
+
+func (d *Directory) nameOf(tp protocol.TopicPartition) string {
+	for _, t := range d.o.Topics {
+		if t.ID == tp.Topic {
+			return partdir.Name(t.Name, tp.Partition)
+		}
+	}
+	return ""
 }
 
 func (e *dirEntry) path() string { return filepath.Join(partdir.Root(e.root), e.name) }

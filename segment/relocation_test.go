@@ -1,0 +1,178 @@
+package segment
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func newRelocationWorld(t *testing.T, seed uint64, d Durability) *moveWorld {
+	w := newMoveWorld(t, seed, d)
+	w.o.Also = []string{"/more"}
+	if err := w.fs.Mount("/more"); err != nil {
+		t.Fatal(err)
+	}
+	w.open()
+	return w
+}
+
+var otherRoot = map[string]string{"/data": "/more", "/more": "/data"}
+
+// copyAway has the log copied to the other directory in small pieces, while something else happens.
+func (w *moveWorld) copyAway(meanwhile func()) (to string) {
+	w.t.Helper()
+	l := w.home()
+	s, to := homeOf(l), otherRoot[l.root]
+	s.LimitRelocations(200_000)
+	s.Relocate(l, to)
+	for n := 0; s.Relocated() == nil && l.leaves() && !w.fs.Off(); n++ {
+		if n > 5000 {
+			w.t.Fatal("a copy takes for ever")
+		}
+		w.now.Mono = w.now.Mono.Add(100 * time.Millisecond)
+		meanwhile()
+	}
+	return to
+}
+
+// relocate brings the log to the other directory while it is appended to. False: the power failed.
+func (w *moveWorld) relocate() bool {
+	w.t.Helper()
+	to := w.copyAway(func() { w.work(1) })
+	if w.fs.Off() || !w.move(homeOf(w.home()).core) {
+		return false
+	}
+	if w.home().root != to {
+		w.t.Fatalf("in %s, not in %s", w.home().root, to)
+	}
+	return true
+}
+
+// leavesOnly stops, and checks that there are so many directories of partitions, and nothing else.
+func (w *moveWorld) leavesOnly(want int) {
+	w.t.Helper()
+	w.stop()
+	a, _ := w.fs.List("/data/log")
+	b, _ := w.fs.List("/more/log")
+	if all := append(a, b...); len(all) != want || want > 0 && !strings.HasSuffix(all[0], "-1") {
+		w.t.Fatalf("left behind: %v and %v", a, b)
+	}
+}
+
+// TestRelocationCrashes ends the process, or cuts the power, at every call of the file system that one makes.
+func TestRelocationCrashes(t *testing.T) {
+	for seed, d := range []Durability{Fsync, Fsync, Write} {
+		for cut, over := int64(0), false; !over; cut++ {
+			w := newRelocationWorld(t, uint64(seed), d)
+			w.work(30)
+			homeOf(w.home()).checkpoint.first = true
+			w.settle()
+			from := w.home().root
+			w.fs.PowerOffAfter(cut)
+			over = w.relocate() && !w.fs.Off()
+			if w.again(seed == 0); over && w.home().root == from || len(w.rep.Quarantined) > 0 {
+				t.Fatalf("seed %d, cut %d: in %s, %+v", seed, cut, w.home().root, w.rep)
+			}
+			w.work(5)
+			w.again(d == Fsync)
+			if w.leavesOnly(1); over {
+				t.Logf("seed %d: %d cuts", seed, cut)
+			}
+		}
+	}
+}
+
+// There and back, also empty, after it was called off, and with a move to another core in between.
+func TestRelocationsAbout(t *testing.T) {
+	for seed := range uint64(12) {
+		w := newRelocationWorld(t, seed, Fsync)
+		for range 4 {
+			w.relocate()
+			at := w.home().root
+			w.work(w.rng.IntN(150))
+			switch l := w.home(); w.rng.IntN(3) {
+			case 0:
+				w.copyAway(w.step)
+				homeOf(l).Relocate(l, at)
+				w.work(5)
+			case 1:
+				w.copyAway(w.step)
+				if w.move((homeOf(l).core + 1) % w.cores); !w.home().leaves() {
+					t.Fatal("another core does not go on")
+				}
+			default:
+				w.again(true)
+			}
+			if w.home().root != at {
+				t.Fatalf("seed %d: not in %s any more", seed, at)
+			}
+		}
+		w.again(true)
+		w.leavesOnly(1)
+	}
+}
+
+// What was copied and is then cut off does not come back.
+func TestRelocationOfTruncated(t *testing.T) {
+	for seed := range uint64(8) {
+		w := newRelocationWorld(t, seed, Fsync)
+		w.work(60)
+		l := w.home()
+		homeOf(l).checkpoint.first = true
+		w.settle()
+		w.copyAway(w.step)
+		homeOf(l).Truncate(l, (l.marks.Start+l.marks.End+1)/2)
+		w.settle()
+		for w.end() > l.marks.End {
+			w.sent = w.sent[:len(w.sent)-1]
+		}
+		w.acked = w.end()
+		w.work(20)
+		w.relocate()
+		w.again(true)
+		w.leavesOnly(1)
+	}
+}
+
+// A topic may be deleted at any stage.
+func TestRelocationOfDeleted(t *testing.T) {
+	for seed := range uint64(24) {
+		w := newRelocationWorld(t, seed, Fsync)
+		w.work(40)
+		w.copyAway(w.step)
+		l := w.home()
+		s := homeOf(l)
+		s.BeginMove(l, s.core)
+		for s.MoveStage() < MoveReady+MoveStage(seed%3) {
+			if w.perform(3); s.MoveStage() == MoveReady {
+				s.FreezeMove()
+			}
+			w.turn()
+		}
+		s.Drop(l)
+		if w.settle(); !s.CancelMove() || s.Err() != nil {
+			t.Fatalf("seed %d: %v, %v", seed, s.MoveStage(), s.Err())
+		}
+		w.leavesOnly(0)
+	}
+}
+
+// A directory without room harms nothing.
+func TestRelocationWithoutRoom(t *testing.T) {
+	w := newRelocationWorld(t, 1, Fsync)
+	for range 60 {
+		w.append()
+		w.step()
+	}
+	l := w.home()
+	homeOf(l).checkpoint.first = true
+	w.settle()
+	had := w.fs.Capacity()
+	w.fs.SetCapacity(w.fs.Used() + 30_000)
+	if to := w.copyAway(w.step); l.leaves() || l.root == to || homeOf(l).Err() != nil {
+		t.Fatalf("in %s, on its way to %s: %v", l.root, l.destination, homeOf(l).Err())
+	}
+	w.fs.SetCapacity(had)
+	w.again(true)
+	w.leavesOnly(1)
+}
