@@ -46,6 +46,10 @@ var holdsAnyway = map[string]string{
 	"inter.broker.listener.name":              "there is no other broker",
 }
 
+// These size pools of threads that only Kafka has. Tools that tune them are not refused.
+var threadPools = map[string]bool{"num.io.threads": true, "num.network.threads": true, "background.threads": true,
+	"num.replica.fetchers": true, "num.recovery.threads.per.data.dir": true}
+
 // samples are tried in turn: the first that a config takes and does not have already.
 var samples = []string{"2", "5", "1", "3000000", "0.25", "true", "false", "compact", "gzip",
 	"LogAppendTime", "header", "0:1", "10.0.0.1:5", "INSIDE://127.0.0.1:1"}
@@ -129,7 +133,7 @@ func (w *configWorld) try(t kmsg.ConfigResourceType, of, name string) (taken boo
 		if now.Value == nil || *now.Value != v || now.Source == before.Source || len(now.ConfigSynonyms) == 0 {
 			w.t.Errorf("%s=%s is shown as %+v", name, v, now)
 		}
-		if acts := inForce(w.cores[0]) != was; acts == (holdsAnyway[name] != "") {
+		if acts := inForce(w.cores[0]) != was; acts == (holdsAnyway[name] != "" || threadPools[name]) {
 			w.t.Errorf("%s=%s: acts: %v", name, v, acts)
 		}
 		w.alter(t, of, name, nil)

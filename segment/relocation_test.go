@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -9,7 +10,7 @@ import (
 func newRelocationWorld(t *testing.T, seed uint64, d Durability) *moveWorld {
 	w := newMoveWorld(t, seed, d)
 	w.o.Also = []string{"/more"}
-	if err := w.fs.Mount("/more"); err != nil {
+	if err := errors.Join(w.fs.MkdirAll("/more"), w.fs.Mount("/more")); err != nil {
 		t.Fatal(err)
 	}
 	w.open()

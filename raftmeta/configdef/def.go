@@ -53,6 +53,7 @@ const (
 	atStart           // cmd/millrace reads it into what the engine is started with
 	live              // cores ask a Resolver for it when they need it: a change acts at once
 	holds             // what it asks for is so on one node whose acknowledgements are durable
+	threads           // idle, yet taken while the broker runs: it sizes a pool that only Kafka has, and promises nothing
 )
 
 // row is a line of the tables.
@@ -90,9 +91,9 @@ func (d *Def) Default() (string, bool) {
 func (d *Def) Sensitive() bool { return d.typ == Password }
 
 // Dynamic says whether a broker config may change while the broker runs: Kafka's does it,
-// and here somebody acts on the change.
+// and here somebody acts on the change, or nobody needs to.
 func (d *Def) Dynamic() bool {
-	return d.flags&(perBroker|clusterWide) != 0 && d.flags&(live|holds) != 0
+	return d.flags&(perBroker|clusterWide) != 0 && d.flags&(live|holds|threads) != 0
 }
 
 // Acts says whether the name changes what this broker does, or asks for what is so anyway.

@@ -16,7 +16,7 @@ var (
 	typeWords = map[string]Type{"boolean": Boolean, "string": String, "int": Int, "short": Short, "long": Long,
 		"double": Double, "list": List, "class": Class, "password": Password}
 	flagWords = map[string]flags{"per-broker": perBroker, "cluster-wide": clusterWide, "internal": internal,
-		"at-start": atStart, "live": live, "holds": holds}
+		"at-start": atStart, "live": live, "holds": holds, "threads": threads}
 	ruleWords = map[string]ruleKind{"min": ruleRange, "between": ruleRange, "one-of": ruleOneOf,
 		"one-of-any-case": ruleOneOfFold, "list-of": ruleListOf, "non-empty": ruleNonEmpty, "gzip-level": ruleGzip,
 		"throttled": ruleThrottled, "not-zero": ruleNotZero, "needs": ruleNeed, "overrides": ruleOverrides}

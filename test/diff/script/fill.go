@@ -82,6 +82,10 @@ func (s *Scope) fill(dst reflect.Value, v value) (err error) {
 		n, err := s.number(v.word)
 		dst.SetInt(n)
 		return err
+	case reflect.Uint16, reflect.Float64:
+		n, err := strconv.ParseFloat(v.word, 64)
+		dst.Set(reflect.ValueOf(n).Convert(dst.Type()))
+		return err
 	case reflect.Array:
 		id, _ := s.vars[strings.TrimPrefix(v.word, "$")].([16]byte)
 		if v.word[0] != '$' {

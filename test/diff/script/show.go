@@ -33,6 +33,9 @@ func (s *Scope) Show(resp kmsg.Response) string {
 // left out are what other clients do, and what kmsg adds.
 var leftOut = []string{"Version", "ThrottleMillis", "UnknownTags"}
 
+// progress is how far the metadata log has come.
+var progress = []string{"LeaderEpoch", "HighWatermark", "LogEndOffset"}
+
 func (s *Scope) showStruct(v reflect.Value) string {
 	var words []string
 	usual := reflect.New(v.Type())
@@ -45,7 +48,9 @@ func (s *Scope) showStruct(v reflect.Value) string {
 		if slices.Contains(leftOut, name) || same && !(good(v) && strings.HasSuffix(name, "ProducerID") && f.IsZero()) {
 			continue
 		}
-		if text := s.showField(name, f); text != "{}" {
+		if strings.HasPrefix(v.Type().Name(), "DescribeQuorum") && slices.Contains(progress, name) {
+			words = append(words, name+"=SOME")
+		} else if text := s.showField(name, f); text != "{}" {
 			words = append(words, name+"="+text)
 		}
 	}
@@ -174,6 +179,9 @@ func (s *Scope) foreign(v reflect.Value) bool {
 	}
 	if r, is := v.Interface().(kmsg.ListConfigResourcesResponseConfigResource); is {
 		return r.Type != int8(kmsg.ConfigResourceTypeBroker) && !strings.HasPrefix(r.Name, s.Prefix)
+	}
+	if t, is := v.Interface().(kmsg.ElectLeadersResponseTopic); is {
+		return !strings.HasPrefix(t.Topic, s.Prefix)
 	}
 	for _, name := range []string{"Group", "TransactionalID"} {
 		f := v.FieldByName(name)
