@@ -123,6 +123,9 @@ func init() {
 	apis[protocol.DescribeClientQuotas] = api{by((*admin.Cluster).DescribeClientQuotas), alone}
 	apis[protocol.AlterClientQuotas] = api{by((*admin.Cluster).AlterClientQuotas), alone}
 	apis[protocol.AlterReplicaLogDirs] = api{by((*admin.Cluster).AlterReplicaLogDirs), alone}
+	for key := protocol.InitializeShareGroupState; key <= protocol.ReadShareGroupStateSummary; key++ {
+		apis[key] = api{by((*admin.Cluster).RefuseShareState), alone}
+	}
 	for key := range apis {
 		rules[key] = apis[key].rule
 	}

@@ -92,8 +92,6 @@ func (rq *Request) tellChanges(resp kmsg.Response) {
 		rq.tellACLsCreated(rq.Message.(*kmsg.CreateACLsRequest), resp)
 	case *kmsg.DeleteACLsResponse:
 		rq.tellACLsDeleted(resp)
-	case *kmsg.AlterClientQuotasResponse:
-		rq.tellQuotas(rq.Message.(*kmsg.AlterClientQuotasRequest), resp)
 	case *kmsg.DeleteRecordsResponse:
 		rq.tellTrimmed(resp)
 	case *kmsg.DeleteGroupsResponse:
@@ -106,6 +104,8 @@ func (rq *Request) tellChanges(resp kmsg.Response) {
 		rq.tellReset(rq.Message.(*kmsg.OffsetCommitRequest), resp)
 	case *kmsg.WriteTxnMarkersResponse:
 		rq.tellEnded(rq.Message.(*protocol.TxnMarkersRequest), resp)
+	default:
+		rq.tellCluster(resp)
 	}
 }
 

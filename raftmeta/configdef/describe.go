@@ -263,7 +263,7 @@ func (d *describer) brokerEntry(name string, defaultOnly bool) {
 	}
 	shown := *def
 	shown.name = name
-	d.entry(&shown, value, has, syn, !def.Dynamic() || def.name != name && !limitsListener(name))
+	d.entry(&shown, value, has, syn, !def.Dynamic() || def.name != name)
 }
 
 // startWith gives list from name on, the way that Kafka drops the stronger ones.

@@ -178,14 +178,14 @@ func line(t *testing.T, e Entry) string {
 // Values that an image holds from times when more was taken are not shown as if they acted.
 func TestDynamicValuesWithoutEffectAreNotInForce(t *testing.T) {
 	q, r := world(t), NewResolver(1, static)
-	one(t, q, set1(raftmeta.ResourceBroker, "1", "num.io.threads", "4"))
+	one(t, q, set1(raftmeta.ResourceBroker, "1", "socket.send.buffer.bytes", "4"))
 	one(t, q, set1(raftmeta.ResourceBroker, "", "num.partitions", "4"))
 	if n := r.Int64(q.Image(), "num.partitions"); n != 1 {
 		t.Errorf("num.partitions is %d", n)
 	}
 	for _, of := range []string{"1", ""} {
 		got, _ := r.Describe(q.Image(), Ask{Resource: raftmeta.Resource{Type: raftmeta.ResourceBroker, Name: of},
-			Names: []string{"num.io.threads", "num.partitions"}, Synonyms: true})
+			Names: []string{"socket.send.buffer.bytes", "num.partitions"}, Synonyms: true})
 		for _, e := range got {
 			if e.Source != SourceStatic || !e.ReadOnly || *e.Value == "4" {
 				t.Errorf("%s", line(t, e))

@@ -56,8 +56,8 @@ func TestPromises(t *testing.T) {
 		"listener.name.internal.ssl.keystore.location=/k", "password.encoder.secret=s",
 		"delegation.token.secret.key=s", "delegation.token.master.key=s",
 		"quota.producer.default=1048576", "quota.consumer.default=1048576",
-		"client.quota.callback.class=a.B", "max.connection.creation.rate=5",
-		"listener.name.client.max.connections=5", "default.replication.factor=3",
+		"client.quota.callback.class=a.B",
+		"listener.name.client.max.connections.per.ip=5", "default.replication.factor=3",
 		"min.insync.replicas=2", "remote.log.storage.system.enable=true",
 		"cordoned.log.dirs=/a", "controller.quorum.voters=1@a:1,2@b:1,3@c:1",
 		"controller.quorum.voters=2@a:1", "controller.quorum.bootstrap.servers=a:1,b:1",
@@ -83,7 +83,7 @@ func TestPromises(t *testing.T) {
 		"controller.quorum.voters=7@kafka:9093\nbroker.id=7",
 		"controller.quorum.bootstrap.servers=kafka:9093\nprocess.roles=broker,controller",
 		"listener.name.controller.ssl.client.auth=required\ncontroller.listener.names=CONTROLLER",
-		"max.connection.creation.rate=2147483647", "password.encoder.iterations=4096",
+		"max.connection.creation.rate=5", "password.encoder.iterations=4096",
 	} {
 		if got := promisedBy(t, lines); got != "" {
 			t.Errorf("%q promises by %s", lines, got)
