@@ -136,7 +136,7 @@ func (c *Core) encodeFetched(w *hot.FetchWriter, t *fetchTask, i int) {
 		r := &t.subs[it.core].reads[it.read]
 		res.HighWatermark, res.LastStable, res.LogStart, res.Preferred = r.high, r.lso, r.start, r.nearest
 		if it.send {
-			res.Records = r.bytes
+			res.Records, r.sent = r.bytes, true
 			if r.aborted[1] > r.aborted[0] {
 				res.Aborted = c.leftOut(t.subs[it.core].aborted[r.aborted[0]:r.aborted[1]])
 			}

@@ -88,7 +88,6 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 		if r.stable && r.bytes > 0 {
 			s.leaveOut(r, part.Log.Aborted(r.offset, r.bytes, s.aborted))
 		}
-		part.bytesOut += uint64(r.bytes)
 		switch {
 		case r.bytes == 0 && s.pinBlocked:
 			b.watch(s, i, part)
@@ -96,7 +95,6 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 		case s.watchAll:
 			b.watch(s, i, part)
 		}
-		c.stats.BytesOut += uint64(r.bytes)
 	case segment.Cold:
 		id := c.shard.Read(part.Log, r.offset, limit, max(most, 1), r.stable)
 		c.results[id] = waiter{sub: s, read: i}
@@ -166,7 +164,6 @@ func (b *readTable) readCold(c *Core, s *readSub, i int, r segment.Result) {
 	rd.bytes = b.pin(r.Extents)
 	s.leaveOut(rd, append(s.aborted, r.Aborted...))
 	c.stats.ColdReadBytes += uint64(rd.bytes)
-	c.stats.BytesOut += uint64(rd.bytes)
 	part := c.topics.look(&rd.part, rd.tp)
 	switch {
 	case part == nil:
@@ -175,8 +172,6 @@ func (b *readTable) readCold(c *Core, s *readSub, i int, r segment.Result) {
 		rd.code = protocol.NotLeaderOrFollower
 	case rd.bytes == 0 && rd.code == protocol.None:
 		b.watch(s, i, part) // nothing whole below the limit
-	default:
-		part.bytesOut += uint64(rd.bytes)
 	}
 	s.cold--
 	if s.cold == 0 {
@@ -254,7 +249,14 @@ func (b *readTable) unblockPins(c *Core) {
 // unpin gives back everything that a part holds on this core.
 func (b *readTable) unpin(c *Core, s *readSub) {
 	for i := range s.reads {
-		s.reads[i].unwatch()
+		r := &s.reads[i]
+		if r.unwatch(); r.sent {
+			c.stats.BytesOut += uint64(r.bytes)
+		}
+		if r.sent && r.part != nil {
+			r.part.bytesOut += uint64(r.bytes)
+		}
+		r.sent = false
 	}
 	b.letGo(c, s)
 }
