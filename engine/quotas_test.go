@@ -40,7 +40,7 @@ type greedy struct {
 	used func(kmsg.Response) int // in the quota's units
 }
 
-func createRequest(version int16, topic string, partitions int32) *kmsg.CreateTopicsRequest {
+func createInVersion(version int16, topic string, partitions int32) *kmsg.CreateTopicsRequest {
 	return &kmsg.CreateTopicsRequest{Version: version,
 		Topics: []kmsg.CreateTopicsRequestTopic{{Topic: topic, NumPartitions: partitions, ReplicationFactor: 1}}}
 }
@@ -79,7 +79,7 @@ func TestQuotaRates(t *testing.T) {
 				func(kmsg.Response) int { return 1 }}
 		}},
 		{"mutations", "controller_mutation_rate", 10, 100, func(*rig, int, protocol.TopicID) greedy {
-			return greedy{func() kmsg.Request { topics++; return createRequest(7, fmt.Sprint("t", topics), 1) },
+			return greedy{func() kmsg.Request { topics++; return createInVersion(7, fmt.Sprint("t", topics), 1) },
 				func(resp kmsg.Response) int {
 					return max(int(resp.(*kmsg.CreateTopicsResponse).Topics[0].NumPartitions), 0)
 				}}
@@ -168,11 +168,11 @@ func TestMutationQuota(t *testing.T) {
 		refused bool
 		millis  int32
 	}{
-		{createRequest(6, "a", 10), false, 0},
-		{createRequest(6, "b", 2), true, 4500},
+		{createInVersion(6, "a", 10), false, 0},
+		{createInVersion(6, "b", 2), true, 4500},
 		{&kmsg.CreatePartitionsRequest{Version: 3, Topics: grow}, true, 4500},
 		{&kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"a"}}, true, 4500},
-		{createRequest(5, "b", 2), false, 5500},
+		{createInVersion(5, "b", 2), false, 5500},
 		{&kmsg.CreatePartitionsRequest{Version: 2, Topics: grow}, false, 6500},
 		{&kmsg.DeleteTopicsRequest{Version: 4, TopicNames: []string{"a"}}, false, 12500},
 	} {

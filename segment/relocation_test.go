@@ -150,8 +150,10 @@ func TestRelocationOfDeleted(t *testing.T) {
 			}
 			w.turn()
 		}
-		s.Drop(l)
-		if w.settle(); !s.CancelMove() || s.Err() != nil {
+		for s.Drop(l); s.MoveStage() < MoveDone; {
+			w.step()
+		}
+		if !s.CancelMove() || s.Err() != nil {
 			t.Fatalf("seed %d: %v, %v", seed, s.MoveStage(), s.Err())
 		}
 		w.leavesOnly(0)
