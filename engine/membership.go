@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"millrace/engine/admin"
 	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/raftmeta"
@@ -186,10 +185,6 @@ func (s services) Members(then func(raftmeta.Members, error)) {
 // SetVoter is part of admin.Core.
 func (s services) SetVoter(node protocol.NodeID, directory [16]byte, votes bool, then func(raftmeta.Item)) {
 	c := s.c
-	if c.others == nil {
-		then(admin.Alone)
-		return
-	}
 	c.tell(func() {
 		c.others.SetVoter(node, directory, votes, func(it raftmeta.Item) { c.inbox.Post(func(*Core) { then(it) }) })
 	})

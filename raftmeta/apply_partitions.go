@@ -95,7 +95,8 @@ func (r Reassign) apply(b *builder) Outcome {
 			if len(to.Replicas) == 0 {
 				return c.cancel()
 			}
-			if it := b.checkAssignment([][]protocol.NodeID{to.Replicas}); it.Code != protocol.None {
+			sorted := slices.Sorted(slices.Values(to.Replicas)) // Kafka names the lowest that is wrong
+			if it := b.checkAssignment([][]protocol.NodeID{sorted}); it.Code != protocol.None {
 				return it
 			}
 			if was := len(c.Replicas) - len(c.Removing); r.KeepFactor && was != len(to.Replicas) {
@@ -115,7 +116,7 @@ func (r Reassign) apply(b *builder) Outcome {
 // cancel goes back to the replicas that a partition had.
 func (c *change) cancel() Item {
 	if !c.Reassigning() {
-		return Item{Code: protocol.NoReassignmentInProgress, Message: protocol.NoReassignmentInProgress.Message()}
+		return Item{Code: protocol.NoReassignmentInProgress}
 	}
 	whole := slices.Concat(c.ISR, c.ELR)
 	if len(whole) > 0 && len(without(whole, c.Adding...)) == 0 {

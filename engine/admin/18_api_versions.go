@@ -106,8 +106,8 @@ func addFeatures(resp *kmsg.ApiVersionsResponse, version int16, img *raftmeta.Im
 	}
 	resp.FinalizedFeaturesEpoch = int64(img.Index())
 	for _, f := range img.Features() {
-		if f.Name == "kraft.version" {
-			continue // as in Kafka: it is not agreed on as the others are
+		if f.Name == "kraft.version" && !img.Clustered() {
+			continue // as in a Kafka whose voters are fixed
 		}
 		row := kmsg.NewApiVersionsResponseFinalizedFeature()
 		row.Name, row.MaxVersionLevel, row.MinVersionLevel = f.Name, f.Level, f.Level

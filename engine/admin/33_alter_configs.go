@@ -49,8 +49,9 @@ func (k *Cluster) IncrementalAlterConfigs(rq *request.Request, req *kmsg.Increme
 	k.alter(&a, func(i int) (edits raftmeta.ResourceEdits, it raftmeta.Item) {
 		r := &req.Resources[i]
 		if r.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
-			for j := range r.Configs {
-				if level, it = wantedLevel(&r.Configs[j]); it.Code != protocol.None {
+			name := func(e *kmsg.IncrementalAlterConfigsRequestResourceConfig) string { return e.Name }
+			for e, again := range once(r.Configs, name) {
+				if level, it = wantedLevel(e, again); it.Code != protocol.None {
 					level = k.Log.Level
 					break
 				}
@@ -154,6 +155,9 @@ func (k *Cluster) refusal(res raftmeta.Resource, again, loggers bool) raftmeta.I
 		id, err := strconv.ParseInt(res.Name, 10, 32)
 		if err != nil {
 			return invalid("Node id must be an integer, but it is: %s", request.Short(res.Name))
+		}
+		if protocol.NodeID(id) != k.Node && res.Type == raftmeta.ResourceBrokerLogger {
+			return invalid("Unexpected node id. Expected %d, but received %d", k.Node, id)
 		}
 		if protocol.NodeID(id) != k.Node {
 			return invalid("Unexpected broker id, expected %d, but received %s", k.Node, res.Name)

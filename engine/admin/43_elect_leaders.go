@@ -15,9 +15,7 @@ import (
 func (k *Cluster) ElectLeaders(rq *request.Request, req *kmsg.ElectLeadersRequest) {
 	resp, img, all := kmsg.NewPtrElectLeadersResponse(), k.core.Image(), req.Topics == nil
 	if req.ElectionType < 0 || req.ElectionType > 1 {
-		resp.ErrorCode = int16(protocol.InvalidRequest)
-		rq.Answer(resp)
-		return
+		resp.ErrorCode, all = int16(protocol.InvalidRequest), false
 	}
 	cmd := raftmeta.ElectLeaders{Unclean: req.ElectionType == 1}
 	for i := 0; all && i < img.TopicCount(); i++ {
@@ -34,8 +32,10 @@ func (k *Cluster) ElectLeaders(rq *request.Request, req *kmsg.ElectLeadersReques
 		top, parts := img.Topic(t.Topic), make([]kmsg.ElectLeadersResponseTopicPartition, len(t.Partitions))
 		for i, n := range t.Partitions {
 			switch row := &parts[i]; {
+			case resp.ErrorCode != 0:
+				row.ErrorCode, row.ErrorMessage = resp.ErrorCode, new(fmt.Sprint("Unknown election type ", req.ElectionType))
 			case top == nil:
-				row.ErrorCode, row.ErrorMessage = unknown("No such topic as %s", t.Topic)
+				row.ErrorCode, row.ErrorMessage = unknown("No such topic as %s", request.Short(t.Topic))
 			case !has(top, n):
 				row.ErrorCode, row.ErrorMessage = unknown("No such partition as %s-%d", t.Topic, n)
 			default:

@@ -13,6 +13,9 @@ func (k *Cluster) Reassign(rq *request.Request, req *kmsg.AlterPartitionAssignme
 	resp, img := kmsg.NewPtrAlterPartitionAssignmentsResponse(), k.core.Image()
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange || rq.Version == 0
 	cmd := raftmeta.Reassign{KeepFactor: !resp.AllowReplicationFactorChange}
+	if len(req.Topics) == 0 {
+		resp.ErrorMessage = new("")
+	}
 	var rows []*kmsg.AlterPartitionAssignmentsResponseTopicPartition
 	for _, t := range req.Topics {
 		top, rt := img.Topic(t.Topic), kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic}
@@ -21,7 +24,7 @@ func (k *Cluster) Reassign(rq *request.Request, req *kmsg.AlterPartitionAssignme
 			row := &rt.Partitions[i]
 			switch row.Partition = p.Partition; {
 			case top == nil:
-				row.ErrorCode, row.ErrorMessage = unknown("Unable to find a topic named %s.", t.Topic)
+				row.ErrorCode, row.ErrorMessage = unknown("Unable to find a topic named %s.", request.Short(t.Topic))
 			case !has(top, p.Partition):
 				row.ErrorCode, row.ErrorMessage = unknown("Unable to find partition %s:%d.", t.Topic, p.Partition)
 			case p.Replicas != nil && len(p.Replicas) == 0:

@@ -213,7 +213,7 @@ func quotaEntity(parts entityParts) (e raftmeta.QuotaEntity, it raftmeta.Item) {
 	case len(parts) == 0:
 		it = badQuota("Invalid empty client quota entity")
 	case e.IP.Kind != raftmeta.QuotaAbsent && len(parts) > 1:
-		it = badQuota("Invalid quota entity combination, IP entity should not be combined with User or ClientId")
+		it = badQuota("Invalid quota entity combination, IP entity shouldnot be combined with User or ClientId") // sic
 	case e.IP.Kind == raftmeta.QuotaNamed && !valid:
 		it = badQuota("%s is not a valid IP or resolvable host.", e.IP.Name)
 	}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"fmt"
 	"net"
 	"strconv"
 
@@ -74,11 +75,22 @@ func (k *Cluster) RemoveRaftVoter(rq *request.Request, req *kmsg.RemoveRaftVoter
 }
 
 func (k *Cluster) setVoter(cluster *string, node int32, directory [16]byte, votes bool, then func(raftmeta.Item)) {
-	if cluster != nil && *cluster != k.core.Image().ClusterID() {
-		then(itemOf(protocol.InconsistentClusterId))
-		return
+	img, verb, doing := k.core.Image(), "Remove", "removing"
+	if votes {
+		verb, doing = "Add", "adding"
 	}
-	k.core.SetVoter(node, directory, votes, then)
+	switch {
+	case cluster != nil && *cluster != img.ClusterID():
+		then(raftmeta.Item{Code: protocol.InconsistentClusterId, Message: fmt.Sprintf(
+			"The given id %q doesn't match the cluster id %q", request.Short(*cluster), img.ClusterID())})
+	case node < 0, directory == [16]byte{} && k.Size == 0: // peers know a member's directory
+		then(raftmeta.Item{Code: protocol.InvalidRequest, Message: verb + " voter request didn't include a valid voter"})
+	case k.Size == 0: // as a Kafka whose voters are fixed
+		then(raftmeta.Item{Code: protocol.UnsupportedVersion,
+			Message: "Cluster doesn't support " + doing + " voter because the kraft.version feature is 0"})
+	default:
+		k.core.SetVoter(node, directory, votes, then)
+	}
 }
 
 // UnregisterBroker forgets a broker. One that runs ends by that.
@@ -86,7 +98,7 @@ func (k *Cluster) UnregisterBroker(rq *request.Request, req *kmsg.UnregisterBrok
 	resp, alone := kmsg.NewPtrUnregisterBrokerResponse(), !k.core.Image().Clustered()
 	k.decide(raftmeta.Unregister{ID: req.BrokerID}, 1, alone, func(_ *raftmeta.Image, _ int, it raftmeta.Item) {
 		if alone && it.Code == protocol.None {
-			it = Alone
+			it = raftmeta.Item{Code: protocol.InvalidRequest, Message: "This broker is the whole cluster."}
 		}
 		resp.ErrorCode, resp.ErrorMessage = errorOf(it)
 	}, func() { rq.Answer(resp) })

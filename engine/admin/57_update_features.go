@@ -2,6 +2,8 @@ package admin
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -25,6 +27,9 @@ func (k *Cluster) UpdateFeatures(rq *request.Request, req *kmsg.UpdateFeaturesRe
 		resp.Results = nil
 	}
 	var cmd raftmeta.SetFeatures
+	slices.SortStableFunc(req.FeatureUpdates, func(a, b kmsg.UpdateFeaturesRequestFeatureUpdate) int {
+		return strings.Compare(a.Feature, b.Feature)
+	})
 	for _, u := range req.FeatureUpdates {
 		if rq.Version == 0 {
 			if u.UpgradeType = upgrade; u.AllowDowngrade {
@@ -32,14 +37,13 @@ func (k *Cluster) UpdateFeatures(rq *request.Request, req *kmsg.UpdateFeaturesRe
 			}
 		}
 		if why := k.mayUpdate(&u); why != "" {
-			refuse(raftmeta.Item{Code: protocol.InvalidUpdateVersion,
-				Message: fmt.Sprintf("Invalid update version %d for feature %s. %s", u.MaxVersionLevel, u.Feature,
-					why)})
+			refuse(raftmeta.Item{Code: protocol.InvalidUpdateVersion, Message: why})
 			rq.Answer(resp)
 			return
 		}
 		cmd.Features = append(cmd.Features, raftmeta.Feature{Name: u.Feature, Level: u.MaxVersionLevel})
-		resp.Results = append(resp.Results, kmsg.UpdateFeaturesResponseResult{Feature: u.Feature})
+		resp.Results = append(resp.Results,
+			kmsg.UpdateFeaturesResponseResult{Feature: u.Feature, ErrorMessage: new(protocol.None.String())})
 	}
 	k.decide(cmd, len(cmd.Features), req.ValidateOnly, func(_ *raftmeta.Image, _ int, it raftmeta.Item) {
 		if it.Code != protocol.None {
@@ -56,18 +60,33 @@ func (k *Cluster) mayUpdate(u *kmsg.UpdateFeaturesRequestFeatureUpdate) (why str
 			has = f
 		}
 	}
+	name := request.Short(u.Feature)
 	switch now := img.Feature(u.Feature); {
 	case u.UpgradeType < upgrade || u.UpgradeType > unsafeDowngrade:
-		return "The controller does not support the given upgrade type."
+		why = "The controller does not support the given upgrade type."
+	case level < 0:
+		why = "A feature version cannot be less than 0."
+	case has.Name == "" && level == 0:
+		why = "Feature " + name + " not found."
+	case has.Name == "":
+		why = fmt.Sprintf("Local controller %d does not support this feature.", k.Node)
 	case level < has.MinVersion || level > has.MaxVersion:
-		return fmt.Sprintf("Local controller %d only supports versions %d-%d", k.Node, has.MinVersion, has.MaxVersion)
+		why = fmt.Sprintf("Local controller %d only supports versions %d-%d", k.Node, has.MinVersion, has.MaxVersion)
 	case level < now && u.UpgradeType == upgrade:
-		return "Can't downgrade the version of this feature without setting the upgrade type to either safe or " +
+		why = "Can't downgrade the version of this feature without setting the upgrade type to either safe or " +
 			"unsafe downgrade."
 	case level > now && u.UpgradeType != upgrade:
-		return "Can't downgrade to a newer version."
-	case level < now && (u.Feature != "transaction.version" || level == 0):
-		return "What a level has turned on cannot be turned off here."
+		why = "Can't downgrade to a newer version."
+	case level < now && name == "metadata.version":
+		why = "Refusing to perform the requested downgrade because it might delete metadata information."
+		if u.UpgradeType == unsafeDowngrade {
+			why = "Unsafe metadata downgrade is not supported in this version."
+		}
+		return fmt.Sprintf("Unsupported metadata.version downgrade from %d to %d. %s", now, level, why)
+	case level < now && (name != "transaction.version" || level == 0):
+		why = "What a level has turned on cannot be turned off here."
+	default:
+		return ""
 	}
-	return ""
+	return fmt.Sprintf("Invalid update version %d for feature %s. %s", level, name, why)
 }

@@ -235,9 +235,6 @@ func Nullable(s string) *string {
 	return &s
 }
 
-// Alone refuses what only a cluster can do.
-var Alone = raftmeta.Item{Code: protocol.InvalidRequest, Message: "This broker has no peers: it is the whole cluster."}
-
 // noOperations is what authorized-operations fields hold when they were not asked for.
 const noOperations = -1 << 31
 

@@ -37,27 +37,27 @@ func logLevel(now slog.Level) string {
 }
 
 // wantedLevel is what an entry sets the level to, or why it cannot.
-func wantedLevel(e *kmsg.IncrementalAlterConfigsRequestResourceConfig) (slog.Level, raftmeta.Item) {
+func wantedLevel(e *kmsg.IncrementalAlterConfigsRequestResourceConfig, again bool) (slog.Level, raftmeta.Item) {
 	refuse := func(code protocol.Code, format string, args ...any) (slog.Level, raftmeta.Item) {
 		return 0, raftmeta.Item{Code: code, Message: fmt.Sprintf(format, args...)}
 	}
 	switch {
+	case again:
+		return refuse(protocol.InvalidRequest, "Error due to duplicate config keys")
+	case e.Value == nil && e.Op != kmsg.IncrementalAlterConfigOpDelete:
+		return refuse(protocol.InvalidRequest, "Null value not supported for : %s", request.Short(e.Name))
 	case e.Op != kmsg.IncrementalAlterConfigOpSet && e.Op != kmsg.IncrementalAlterConfigOpDelete:
 		return refuse(protocol.InvalidRequest, "%s operation is not allowed for the BROKER_LOGGER resource", e.Op)
 	case e.Name != rootLogger:
-		return refuse(protocol.InvalidConfig, "Logger %s does not exist!", e.Name)
+		return refuse(protocol.InvalidConfig, "Logger %s does not exist!", request.Short(e.Name))
 	case e.Op == kmsg.IncrementalAlterConfigOpDelete:
 		return refuse(protocol.InvalidRequest, "Removing the log level of the root logger is not allowed")
 	}
 	for _, l := range levels {
-		if e.Value != nil && *e.Value == l.name {
+		if *e.Value == l.name {
 			return l.level, raftmeta.Item{}
 		}
 	}
-	value := ""
-	if e.Value != nil {
-		value = request.Short(*e.Value)
-	}
 	return refuse(protocol.InvalidConfig, "Cannot set the log level of %s to %s as it is not a supported log level. "+
-		"Valid log levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN", e.Name, value)
+		"Valid log levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN", e.Name, request.Short(*e.Value))
 }

@@ -175,7 +175,7 @@ func (r *Resolver) editable(m *raftmeta.Image, res raftmeta.Resource) (finder, r
 		return Group, raftmeta.Item{}
 	case raftmeta.ResourceClientMetrics:
 		if res.Name == "" {
-			return nil, empty("client metrics")
+			return nil, bad(protocol.InvalidRequest, "Subscription name can't be empty")
 		}
 		return ClientMetrics, raftmeta.Item{}
 	}

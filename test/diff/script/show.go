@@ -127,12 +127,14 @@ func (s *Scope) named(kind string, v any) string {
 }
 
 var (
-	uuid   = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
-	base64 = regexp.MustCompile(`^[0-9A-Za-z_-]{22}$`)
+	uuid    = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+	cluster = regexp.MustCompile(`cluster id "[^"]*"`)
+	base64  = regexp.MustCompile(`^[0-9A-Za-z_-]{22}$`)
 )
 
 func (s *Scope) showText(name, text string) string {
 	text = strings.ReplaceAll(text, s.Prefix, "@")
+	text = cluster.ReplaceAllString(text, "cluster id CLUSTER")
 	text = uuid.ReplaceAllStringFunc(text, func(id string) string { return s.named("uuid", id) })
 	if name == "MemberID" && base64.MatchString(text) {
 		text = s.named("uuid", text)
@@ -208,7 +210,7 @@ func (s *Scope) showVersions(r *kmsg.ApiVersionsResponse) string {
 	return strings.Join(words, " ")
 }
 
-// Same says whether an answer is Kafka's. Of ApiVersions, what is not served yet may be missing.
+// Same says whether an answer is Kafka's. Of ApiVersions no API may be missing, but a feature may.
 func Same(api protocol.Key, kafka, ours string) bool {
 	if api != protocol.ApiVersions || kafka == Closed || ours == Closed {
 		return kafka == ours
@@ -219,5 +221,7 @@ func Same(api protocol.Key, kafka, ours string) bool {
 			return false
 		}
 	}
-	return true
+	return !slices.ContainsFunc(all, func(w string) bool {
+		return !strings.Contains(w, ".") && !slices.Contains(strings.Fields(ours), w)
+	})
 }
