@@ -107,7 +107,7 @@ txn-check: ## transactions while the broker is killed RUNS times, in each of the
 
 .PHONY: quota-check
 quota-check: ## 50 clients share each quota on 4 cores: within 10 % of it over ten seconds
-	go test -count=1 -v -run TestQuotasMeasured ./test/broker -args -quotas
+	go test -count=1 -v -tags quotas -run TestQuotasMeasured ./test/broker
 
 diff-kafka: build ## ask a real Apache Kafka anew what test/diff has recorded, and Millrace the same (PEER_ADDR=HOST:PORT: that Kafka)
 	go run ./test/diff -kafka $(or $(PEER_ADDR),start) -bin bin/millrace

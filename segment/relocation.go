@@ -123,7 +123,8 @@ func (s *Shard) relocateTurn() {
 		}
 		k.count++
 		k.now = &relocation{log: l, root: l.destination, copied: map[*seg]relocate.Piece{}, copy: relocate.Copy{
-			Files: s.o.FS, Owners: &s.shared.owners, Of: l.TP, Tag: fmt.Sprintf("%d_%d_%d", s.openEpoch, s.core, k.count),
+			Files: s.o.FS, Owners: &s.shared.owners, Of: l.TP,
+			Tag:  fmt.Sprintf("%d_%d_%d", s.openEpoch, s.core, k.count),
 			From: l.dir(), To: partdir.Path(l.destination, l.Topic, l.TP.Partition),
 		}}
 	}
@@ -151,7 +152,8 @@ func (s *Shard) copyNext(r *relocation) {
 		}
 		if g.onDisk && !had.Last && (end > had.To || g.finished()) {
 			to := min(end, had.To+most)
-			step = relocationStep{g, relocate.Piece{Base: g.base, From: had.To, To: to, Last: g.finished() && to == end}}
+			step.seg = g
+			step.piece = relocate.Piece{Base: g.base, From: had.To, To: to, Last: g.finished() && to == end}
 			left += end - had.To
 			if g.finished() { // its files are synced one by one, however small they are
 				left += most
@@ -264,7 +266,8 @@ func (s *Shard) relocationWritten(res relocationResult) {
 	case res.switched:
 		s.shared.countLogDir(l.root, -1)
 		s.shared.countLogDir(r.root, 1)
-		s.log.Info("a partition is in another log directory", "topic", l.Topic, "partition", l.TP.Partition, "dir", c.To)
+		s.log.Info("a partition is in another log directory", "topic", l.Topic, "partition", l.TP.Partition,
+			"dir", c.To)
 		l.root = r.root
 	}
 }

@@ -33,7 +33,8 @@ func (k *Cluster) ElectLeaders(rq *request.Request, req *kmsg.ElectLeadersReques
 		for i, n := range t.Partitions {
 			switch row := &parts[i]; {
 			case resp.ErrorCode != 0:
-				row.ErrorCode, row.ErrorMessage = resp.ErrorCode, new(fmt.Sprint("Unknown election type ", req.ElectionType))
+				row.ErrorCode = resp.ErrorCode
+				row.ErrorMessage = new(fmt.Sprint("Unknown election type ", req.ElectionType))
 			case top == nil:
 				row.ErrorCode, row.ErrorMessage = unknown("No such topic as %s", request.Short(t.Topic))
 			case !has(top, n):

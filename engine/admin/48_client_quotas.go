@@ -61,7 +61,8 @@ func (k *Cluster) DescribeClientQuotas(rq *request.Request, req *kmsg.DescribeCl
 		for _, q := range all.List() {
 			misses := func(c kmsg.DescribeClientQuotasRequestComponent) bool {
 				p := *partOf(&q.Entity, c.EntityType)
-				return p.Kind == raftmeta.QuotaAbsent || c.MatchType != kmsg.QuotasMatchTypeAny && p != quotaName(c.Match)
+				return p.Kind == raftmeta.QuotaAbsent ||
+					c.MatchType != kmsg.QuotasMatchTypeAny && p != quotaName(c.Match)
 			}
 			if slices.ContainsFunc(req.Components, misses) {
 				continue
@@ -77,7 +78,8 @@ func (k *Cluster) DescribeClientQuotas(rq *request.Request, req *kmsg.DescribeCl
 func quotaRow(q *raftmeta.Quota) (row kmsg.DescribeClientQuotasResponseEntry) {
 	for _, typ := range entityTypes {
 		if p := partOf(&q.Entity, typ); p.Kind != raftmeta.QuotaAbsent {
-			row.Entity = append(row.Entity, kmsg.DescribeClientQuotasResponseEntryEntity{Type: typ, Name: Nullable(p.Name)})
+			row.Entity = append(row.Entity,
+				kmsg.DescribeClientQuotasResponseEntryEntity{Type: typ, Name: Nullable(p.Name)})
 		}
 	}
 	for _, v := range q.Values {
@@ -151,7 +153,9 @@ func distinctParts(parts entityParts) entityParts {
 	slices.SortStableFunc(parts, func(a, b kmsg.AlterClientQuotasRequestEntryEntity) int {
 		return strings.Compare(a.Type, b.Type)
 	})
-	return slices.CompactFunc(parts, func(a, b kmsg.AlterClientQuotasRequestEntryEntity) bool { return a.Type == b.Type })
+	return slices.CompactFunc(parts, func(a, b kmsg.AlterClientQuotasRequestEntryEntity) bool {
+		return a.Type == b.Type
+	})
 }
 
 // entityText is Kafka's, with types and names printed by a verb of fmt.

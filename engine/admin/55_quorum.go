@@ -84,7 +84,8 @@ func (k *Cluster) setVoter(cluster *string, node int32, directory [16]byte, vote
 		then(raftmeta.Item{Code: protocol.InconsistentClusterId, Message: fmt.Sprintf(
 			"The given id %q doesn't match the cluster id %q", request.Short(*cluster), img.ClusterID())})
 	case node < 0, directory == [16]byte{} && k.Size == 0: // peers know a member's directory
-		then(raftmeta.Item{Code: protocol.InvalidRequest, Message: verb + " voter request didn't include a valid voter"})
+		then(raftmeta.Item{Code: protocol.InvalidRequest,
+			Message: verb + " voter request didn't include a valid voter"})
 	case k.Size == 0: // as a Kafka whose voters are fixed
 		then(raftmeta.Item{Code: protocol.UnsupportedVersion,
 			Message: "Cluster doesn't support " + doing + " voter because the kraft.version feature is 0"})

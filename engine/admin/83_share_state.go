@@ -24,7 +24,8 @@ func (*Cluster) RefuseShareState(rq *request.Request, req kmsg.Request) {
 		}
 	}
 	rq.AnswerFrom(request.Many, func() kmsg.Response {
-		mirror(reflect.ValueOf(req).Elem(), reflect.ValueOf(resp).Elem(), "Topics", "TopicID", func(a, t reflect.Value) {
+		asked, told := reflect.ValueOf(req).Elem(), reflect.ValueOf(resp).Elem()
+		mirror(asked, told, "Topics", "TopicID", func(a, t reflect.Value) {
 			mirror(a, t, "Partitions", "Partition", func(_, row reflect.Value) {
 				row.FieldByName("ErrorCode").SetInt(int64(code))
 				row.FieldByName("ErrorMessage").Set(reflect.ValueOf(message))

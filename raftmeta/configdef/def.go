@@ -53,7 +53,7 @@ const (
 	atStart           // cmd/millrace reads it into what the engine is started with
 	live              // cores ask a Resolver for it when they need it: a change acts at once
 	holds             // what it asks for is so on one node whose acknowledgements are durable
-	threads           // idle, yet taken while the broker runs: it sizes a pool that only Kafka has, and promises nothing
+	threads           // idle, yet taken while the broker runs: it sizes a pool that only Kafka has
 )
 
 // row is a line of the tables.

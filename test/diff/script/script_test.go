@@ -105,7 +105,8 @@ func TestAnswers(t *testing.T) {
 		t.Error(got)
 	}
 	all := "NONE Fetch=4-18 Produce=0-13"
-	if !Same(18, all, "NONE Fetch=4-18") || Same(18, all, "NONE Fetch=4-17") || Same(18, all, strings.Replace(all, "NONE", "X", 1)) ||
+	if !Same(18, all+" supported.x=0-1", all) || Same(18, all, "NONE Fetch=4-18") ||
+		Same(18, all, "NONE Fetch=4-17") || Same(18, all, strings.Replace(all, "NONE", "X", 1)) ||
 		Same(1, "a b", "a") {
 		t.Error("answers are compared wrongly")
 	}
