@@ -94,13 +94,13 @@ func (k *Cluster) setVoter(cluster *string, node int32, directory [16]byte, vote
 	}
 }
 
-// UnregisterBroker forgets a broker. One that runs ends by that.
+// UnregisterBroker forgets a broker. As in Kafka it may be one that runs, which ends by that; not the only one.
 func (k *Cluster) UnregisterBroker(rq *request.Request, req *kmsg.UnregisterBrokerRequest) {
 	resp, alone := kmsg.NewPtrUnregisterBrokerResponse(), !k.core.Image().Clustered()
 	k.decide(raftmeta.Unregister{ID: req.BrokerID}, 1, alone, func(_ *raftmeta.Image, _ int, it raftmeta.Item) {
 		if alone && it.Code == protocol.None {
 			it = raftmeta.Item{Code: protocol.InvalidRequest, Message: "This broker is the whole cluster."}
 		}
-		resp.ErrorCode, resp.ErrorMessage = errorOf(it)
+		resp.ErrorCode, resp.ErrorMessage = int16(it.Code), &it.Message
 	}, func() { rq.Answer(resp) })
 }

@@ -80,6 +80,12 @@ func (s *Set) checkConn(cn *Conn, span clock.Instant, short bool) (busy bool) {
 			"received", in.wr-in.rd, "limit", s.core.StallMillis, "setting", "request.stall.ms")
 		return true
 	}
+	if in.buf != nil && cn.throttle.until > s.now+stalledAfter { // it has sent on, and keeps memory from others
+		if busy = true; short && in.wr > in.rd {
+			s.dismiss(cn, "muted for a quota while memory is short", "setting", "memory.bytes")
+			return true
+		}
+	}
 	age := s.now - cn.lastUsed
 	if s.core.IdleMillis > 0 && age >= clock.Instant(s.core.IdleMillis)*1_000_000 && (cn.Idle() || out.busy()) {
 		s.HangUp(cn)

@@ -3,8 +3,8 @@ package conn
 import (
 	"time"
 
-	"millrace/engine/tlsbuf"
 	"millrace/engine/quota"
+	"millrace/engine/tlsbuf"
 	"millrace/internal/admin/status"
 	"millrace/internal/arena"
 	"millrace/internal/clock"
@@ -81,6 +81,7 @@ type Set struct {
 
 	sealed     tlsbuf.Buffers
 	handshakes handshakes
+
 	quotas quota.Meters
 	muted  heap.Heap[*Conn]
 }
