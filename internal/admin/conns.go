@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"crypto/tls"
 	"net"
 	"net/http"
 	"sync"
@@ -33,6 +34,9 @@ func (c *conns) changed(conn net.Conn, state http.ConnState) {
 			delete(c.idle, old)
 			conn = old
 			break
+		}
+		if t, ok := conn.(*tls.Conn); ok {
+			conn = t.NetConn() // its own Close writes, and may wait
 		}
 		_ = conn.Close()
 	case http.StateIdle:

@@ -2,10 +2,10 @@
 // count.
 //
 // Not its job: changing anything that is stored. Every route is a GET without side
-// effects, but for moving a partition and for the level of the log.
+// effects, but for moving a partition, the level of the log and reloading credentials.
 //
 // Data in: a status.Source. Data out: /healthz, /readyz, /metrics (Prometheus
-// text), /v1/status (JSON), and with Options.Pprof /debug/pprof.
+// text), /v1/status and /v1/overview (JSON), and with Options.Pprof /debug/pprof.
 //
 // Invariants:
 //
@@ -13,4 +13,5 @@
 //	    partitions) stops at Options.MaxSeries, and what is left out is counted.
 //	I2  Nothing here touches a core's data: a Snapshot is a copy.
 //	I3  One snapshot is taken at a time and shared by those who ask meanwhile.
+//	I4  Only the probes are served without asking the gate (admin/access).
 package admin

@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +13,7 @@ import (
 	"net/http/pprof"
 	"time"
 
+	"millrace/internal/admin/access"
 	"millrace/internal/admin/status"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -46,14 +49,21 @@ type Options struct {
 	MaxSeries int // of each family; 0 = DefaultMaxSeries
 	Log       *slog.Logger
 	Level     *slog.LevelVar // of the log; nil: it cannot be changed
+
+	TLS      *tls.Config  // nil: plain HTTP
+	Gate     *access.Gate // nil: its zero value
+	Reload   func() error // reads certificates again; may be nil
+	DiskFree func() int64 // bytes; nil: no forecast
+	// Console makes what serves all other paths, given the routes without their gate; may be nil.
+	Console func(o *Observer, api http.Handler) http.Handler
 }
 
 // Server is a running admin server.
 type Server struct {
-	http  *http.Server
-	addr  string
-	done  chan error
-	ended chan struct{}
+	http *http.Server
+	addr string
+	done chan error
+	end  context.CancelFunc // of marks, and of responses that have no end
 }
 
 // Start listens and serves until Stop.
@@ -62,10 +72,21 @@ func Start(o Options) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("admin: listen %s: %w", o.Addr, err)
 	}
-	s := &Server{addr: l.Addr().String(), done: make(chan error, 1), ended: make(chan struct{})}
-	src := &shared{src: o.Source}
+	if o.TLS != nil {
+		l = tls.NewListener(l, o.TLS)
+	}
+	ctx, end := context.WithCancel(context.Background())
+	s := &Server{addr: l.Addr().String(), done: make(chan error, 1), end: end}
+	o.Gate = cmp.Or(o.Gate, new(access.Gate))
+	src := newShared(o)
+	api := routes(o, src)
+	var console http.Handler
+	if o.Console != nil {
+		console = o.Console(src.observer, api)
+	}
 	s.http = &http.Server{
-		Handler:           routes(o, src),
+		Handler:           guard(o.Gate, api, console),
+		BaseContext:       func(net.Listener) context.Context { return ctx },
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,
@@ -75,7 +96,7 @@ func Start(o Options) (*Server, error) {
 		ErrorLog:          slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug),
 	}
 	go func() { s.done <- s.http.Serve(l) }()
-	go src.mark(s.ended)
+	go src.mark(ctx.Done())
 	return s, nil
 }
 
@@ -84,7 +105,7 @@ func (s *Server) Addr() string { return s.addr }
 
 // Stop ends the server: requests under way have until ctx ends.
 func (s *Server) Stop(ctx context.Context) error {
-	close(s.ended)
+	s.end()
 	err := s.http.Shutdown(ctx)
 	if err != nil {
 		_ = s.http.Close()
@@ -95,8 +116,8 @@ func (s *Server) Stop(ctx context.Context) error {
 	return err
 }
 
-// Handler is the server's routes.
-func Handler(o Options) http.Handler { return routes(o, &shared{src: o.Source}) }
+// Handler is the server's routes, without their gate.
+func Handler(o Options) http.Handler { return routes(o, newShared(o)) }
 
 func routes(o Options, src *shared) http.Handler {
 	if o.MaxSeries == 0 {
@@ -119,6 +140,10 @@ func routes(o Options, src *shared) http.Handler {
 	mux.HandleFunc("GET /v1/status/ready", probe(ready(o.Source), o.Source.Aside))
 	mux.HandleFunc("GET /v1/status", statusJSON(src))
 	mux.HandleFunc("GET /v1/partitions", partitionsJSON(src))
+	mux.HandleFunc("GET /v1/overview", src.observer.serve)
+	if o.Gate != nil {
+		mux.HandleFunc("POST /v1/reload", reload(o))
+	}
 	if o.Mover != nil {
 		mux.HandleFunc("POST /v1/partitions/move", move(o.Mover, o.Log))
 	}

@@ -14,7 +14,8 @@ const fresh = 200 * time.Millisecond
 
 // shared takes one snapshot at a time (I3).
 type shared struct {
-	src status.Source
+	src      status.Source
+	observer *Observer
 
 	mu    sync.Mutex
 	last  *status.Snapshot
@@ -22,6 +23,8 @@ type shared struct {
 	at    time.Time
 	marks marks
 }
+
+func newShared(o Options) *shared { return &shared{src: o.Source, observer: newObserver(o)} }
 
 // get gives a snapshot, and how long requests and commits took of late.
 func (s *shared) get() (*status.Snapshot, times, error) {
@@ -48,7 +51,7 @@ func (s *shared) mark(done <-chan struct{}) {
 		case <-done:
 			return
 		case now := <-t.C:
-			if cores, err := s.src.Cores(); err == nil {
+			if cores, err := s.observer.mark(); err == nil {
 				s.mu.Lock()
 				s.marks.recent(now, cores)
 				s.mu.Unlock()

@@ -1,6 +1,10 @@
 package status
 
-import "time"
+import (
+	"cmp"
+	"slices"
+	"time"
+)
 
 // Overview is the answer of /v1/overview: one broker's present, as rates and percentiles.
 type Overview struct {
@@ -37,7 +41,7 @@ type Overview struct {
 type Point struct {
 	At          time.Time `json:"at"` // its end
 	MessagesIn  float64   `json:"messages_in_per_second"`
-	MessagesOut float64   `json:"messages_out_per_second"` // estimated from the first batch of each response
+	MessagesOut float64   `json:"messages_out_per_second"` // an estimate: see Core.MessagesOut
 	BytesIn     float64   `json:"bytes_in_per_second"`
 	BytesOut    float64   `json:"bytes_out_per_second"`
 	Produce     Latency   `json:"produce"`
@@ -125,3 +129,41 @@ const (
 	StageSend            // until the kernel has taken the response
 	Stages
 )
+
+// WorstFirst orders groups by their lag in seconds, then in records.
+func WorstFirst(a, b GroupLag) int {
+	return cmp.Or(cmp.Compare(b.LagSeconds, a.LagSeconds), cmp.Compare(b.Lag, a.Lag))
+}
+
+// Lagging are those that lag of the first n groups in that order.
+func Lagging(groups []GroupLag, n int) []GroupLag {
+	return slices.DeleteFunc(slices.Clone(groups[:min(len(groups), n)]), func(g GroupLag) bool { return g.Lag == 0 })
+}
+
+// Like says whether o is of the same client, topic and reason.
+func (r *Refusal) Like(o Refusal) bool {
+	return r.Client == o.Client && r.Host == o.Host && r.Topic == o.Topic && r.Error == o.Error
+}
+
+// Add counts refusals that are like r.
+func (r *Refusal) Add(o Refusal) {
+	r.Count, r.Bytes, r.Last = r.Count+o.Count, max(r.Bytes, o.Bytes), max(r.Last, o.Last)
+}
+
+// Refusals are the latest different ones of a core.
+type Refusals [16]Refusal
+
+// Note counts r, in the place of the oldest if it is new.
+func (all *Refusals) Note(r Refusal) {
+	oldest := &all[0]
+	for i := range all {
+		if all[i].Like(r) {
+			all[i].Add(r)
+			return
+		}
+		if all[i].Last < oldest.Last {
+			oldest = &all[i]
+		}
+	}
+	*oldest = r
+}

@@ -84,6 +84,7 @@ type Cluster struct {
 
 	Partitions         int
 	Offline, Displaced int // partitions: without a leader; not led by the preferred one
+	Short              int // under-replicated partitions
 	Lacking            int // under-replicated partitions with a replica here
 	// Partitions that this broker leads.
 	Leads, UnderReplicated, UnderMin, AtMin, Reassigning int
@@ -126,6 +127,7 @@ type Core struct {
 
 	BusyNanos   uint64 // spent in turns
 	ParkedNanos uint64 // spent waiting in Reap
+	CPUNanos    uint64 // of its thread, with the kernel's part
 	Turns       uint64
 	Ops         uint64 // ring operations submitted
 
@@ -148,6 +150,11 @@ type Core struct {
 
 	Throttled    [len(Throttles)]Throttle
 	QuotaBuckets int // now
+	// Microseconds from the timestamp of the first batch in a response from memory to that response. It is
+	// as exact as the producer's clock, which counts milliseconds.
+	EndToEnd    Histogram
+	MessagesOut float64 // BytesOut by the mean size of each log's records
+	Refusals    Refusals
 
 	MessagesIn     uint64 // records appended by producers
 	BytesIn        uint64 // bytes of their batches
@@ -243,6 +250,7 @@ type Partition struct {
 type Group struct {
 	Name       string
 	State      string // Kafka's words: Empty, PreparingRebalance, CompletingRebalance, Stable, Dead
+	Type       string // classic, consumer, share or streams
 	Protocol   string
 	Members    int
 	Rebalances uint64 // begun since this process coordinates the group
@@ -257,6 +265,7 @@ type GroupOffset struct {
 	Settled   int64   `json:"-"`           // records behind that with which it is
 	Lag       int64   `json:"lag"`         // records up to the high watermark; -1 unknown
 	LagTime   float64 `json:"lag_seconds"` // since the first record not yet read was appended; -1 unknown
+	Age       float64 `json:"age_seconds"` // LagTime, estimated where that record is not in memory
 }
 
 // GroupState is what one group waits for. Times are in seconds; −1: not known, or none.

@@ -1,0 +1,29 @@
+package admin
+
+import (
+	"math"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestOverviewHasRatesAndAForecast(t *testing.T) {
+	f := sample()
+	f.snap.Broker.DiskFree, f.snap.Broker.DiskTotal = 3600_000, 4000_000
+	o := newObserver(Options{Source: f})
+	for range historyPoints + 5 {
+		_, _ = o.mark()
+	}
+	now := time.Now()
+	o.recent = []*totals{totalsOf(now.Add(-1000*time.Second), f.snap.Cores)}
+	o.disk = []diskMark{{now.Add(-10 * time.Second), 1 << 30, 0}, {now, 3600_000, 10_000}} // most was taken ahead
+	f.snap.Cores[0].MessagesIn += 7000
+	v, err := o.Overview()
+	if err != nil || math.Round(v.Now.MessagesIn) != 7 || v.Now.Produce.P99 != 0 || len(v.History) != historyPoints || v.DiskGrowth != 1000 {
+		t.Fatalf("%+v %v", v.Now, err)
+	}
+	if _, body := get(t, http.HandlerFunc(o.serve), "/"); !strings.Contains(body, "full in 1.0 hours") {
+		t.Error(body)
+	}
+}
