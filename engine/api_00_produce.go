@@ -28,6 +28,9 @@ func (c *Core) produce(f *conn.Frame) {
 	t.to, t.version, t.correlation = f.To, f.Version, f.Correlation
 	t.acks, t.timeout = rq.Acks, rq.TimeoutMillis
 	t.txn = append(t.txn, rq.TransactionalID...)
+	if t.trace = nil; c.sampler != nil {
+		t.trace = c.trace(f)
+	}
 	refuse := protocol.None
 	if rq.Acks < acksAll || rq.Acks > 1 {
 		refuse = protocol.InvalidRequiredAcks
@@ -147,6 +150,9 @@ func (c *Core) appendSub(s *produceSub) bool {
 		if c.appendPart(s, p) == segment.Wait {
 			return false
 		}
+	}
+	if s.task.trace != nil {
+		c.traceAppended(s.task.trace, s.home)
 	}
 	if s.last > c.shard.Durable() {
 		c.acks.push(ack{seq: s.last, sub: s})
@@ -354,6 +360,7 @@ func (c *Core) finishProduce(t *produceTask) {
 		if code := t.parts[i].code; code != protocol.None {
 			failed, t.parts[i].leader = true, c.hint(cn.Session(), t.parts[i].tp, code)
 			c.requests.Count(protocol.Produce, code)
+			c.noteRefusal(cn.Session(), &t.parts[i])
 		}
 	}
 	if t.acks == 0 {

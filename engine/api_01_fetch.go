@@ -105,6 +105,9 @@ func (c *Core) fetch(f *conn.Frame) {
 	}
 	t := c.fetches.take(c)
 	c.net.Attach(f.To, t)
+	if c.sampler != nil {
+		c.trace(f)
+	}
 	t.to, t.version, t.correlation = f.To, f.Version, f.Correlation
 	t.committed, t.by = rq.ReadCommitted, c.fetchClientOf(f, rq)
 	if t.followers = f.Version >= fromFollowers; c.fetches.byRack {

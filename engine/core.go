@@ -8,6 +8,7 @@ import (
 	"millrace/engine/peer"
 	"millrace/engine/replica"
 	"millrace/engine/request"
+	"millrace/engine/sample"
 	"millrace/engine/sasl"
 	"millrace/internal/admin/status"
 	"millrace/internal/arena"
@@ -49,6 +50,7 @@ type Core struct {
 	firsts   firsts
 	ending
 
+	sampler *sample.Sampler // nil while nobody looks
 	stats   status.Core
 	seldom  logbuf.Seldom // of log
 	audit   audit.Log
@@ -117,6 +119,9 @@ func (c *Core) Step(in *Input, out *Output) {
 	c.net.Begin(c.now.Mono)
 	c.net.Handed(in.Handed)
 	c.net.Quotas().Begin(c.now.Mono, in.Handed, len(in.Done)+len(in.Events))
+	if c.sampler != nil {
+		c.sampleTurn(in.Handed)
+	}
 	c.peers.Begin(c.now.Mono)
 	c.replicas.Begin(c.now)
 	if in.image != c.topics.image {

@@ -44,6 +44,9 @@ func (t *fetchTask) answer(c *Core) {
 	}
 	meta := c.encodeFetch(t, b.Mem[:0], sessionID, c.net.ThrottleMillis(cn))
 	t.lineUp(meta)
+	if len(t.cuts) > 0 && !cn.Session().Internal {
+		c.noteDelivery(t)
+	}
 	t.close(c)
 	if t.code != protocol.None {
 		c.requests.Count(protocol.Fetch, t.code)

@@ -183,6 +183,7 @@ func (b *Broker) clusterFigures() status.Cluster {
 			leads := p.Leader == self
 			count(&f.Offline, p.Leader == raftmeta.NoLeader)
 			count(&f.Displaced, p.Leader != p.Replicas[0])
+			count(&f.Short, p.UnderReplicated())
 			count(&f.Lacking, p.UnderReplicated() && slices.Contains(p.Replicas, self))
 			count(&f.Leads, leads)
 			count(&f.UnderReplicated, leads && p.UnderReplicated())

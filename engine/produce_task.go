@@ -3,6 +3,7 @@ package engine
 import (
 	"millrace/engine/authz"
 	"millrace/engine/conn"
+	"millrace/engine/sample"
 	"millrace/internal/arena"
 	"millrace/internal/mutant"
 	"millrace/protocol"
@@ -24,10 +25,11 @@ type produceTask struct {
 	txn         []byte     // transactional id, if there is one
 	topics      []produceTopic
 	parts       []producePart
-	subs        []produceSub // by core
-	pending     int          // sub-requests that are not done
-	age         uint8        // see produceTable.pass
-	waits       bool         // one of the partitions is on its way to another core
+	subs        []produceSub  // by core
+	pending     int           // sub-requests that are not done
+	age         uint8         // see produceTable.pass
+	waits       bool          // one of the partitions is on its way to another core
+	trace       *sample.Trace // nil unless it is sampled; only its home looks into it
 	next        *produceTask
 }
 

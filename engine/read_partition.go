@@ -255,6 +255,7 @@ func (b *readTable) unpin(c *Core, s *readSub) {
 		}
 		if r.sent && r.part != nil {
 			r.part.bytesOut += uint64(r.bytes)
+			c.stats.MessagesOut += r.part.Log.RecordsIn(r.bytes)
 		}
 		r.sent = false
 	}

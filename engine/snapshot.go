@@ -110,7 +110,7 @@ func (b *Broker) threadFigures(s *status.Core) {
 	s.Copied.Sent -= min(s.Uncopied, s.Copied.Sent)
 	var ru unix.Rusage
 	if unix.Getrusage(unix.RUSAGE_THREAD, &ru) == nil {
-		s.Wakeups = uint64(ru.Nvcsw)
+		s.Wakeups, s.CPUNanos = uint64(ru.Nvcsw), uint64(ru.Utime.Nano()+ru.Stime.Nano())
 	}
 }
 
@@ -192,7 +192,7 @@ func (c *Core) figures() status.Core {
 }
 
 func (c *Core) partitionFigures() []status.Partition {
-	var list []status.Partition
+	list := make([]status.Partition, 0, len(c.topics.parts))
 	for _, p := range c.topics.parts {
 		if p == nil || !slices.Contains(p.Meta().Replicas, c.cfg.NodeID) {
 			continue
@@ -250,25 +250,25 @@ func (b *Broker) fillLag(s *status.Snapshot) {
 			if top := b.quorum.Image().Topic(p.Topic); o.Lag > 0 && top != nil {
 				o.LagTime = -1
 				tp := protocol.TopicPartition{Topic: top.ID, Partition: p.Partition}
-				asks[p.Core] = append(asks[p.Core], lagAsk{tp, from, &o.LagTime})
+				asks[p.Core] = append(asks[p.Core], lagAsk{tp, from, o})
 			}
 		}
 	}
 	b.fillLagTimes(asks)
 }
 
-// lagAsk is one partition and offset whose record's age goes to seconds.
+// lagAsk is one partition and offset whose record's age is wanted.
 type lagAsk struct {
-	tp      protocol.TopicPartition
-	offset  int64
-	seconds *float64
+	tp     protocol.TopicPartition
+	offset int64
+	of     *status.GroupOffset
 }
 
 // fillLagTimes asks every core when records were appended, as far as its hot tails know.
 func (b *Broker) fillLagTimes(asks [][]lagAsk) {
 	type answer struct {
 		core  int
-		times []int64
+		times [][2]int64 // exact, and estimated
 	}
 	ch := make(chan answer, len(b.cores))
 	waiting := 0
@@ -278,9 +278,12 @@ func (b *Broker) fillLagTimes(asks [][]lagAsk) {
 		}
 		waiting++
 		b.cores[i].inbox.Post(func(c *Core) {
-			times := make([]int64, len(list))
+			times := make([][2]int64, len(list))
 			for j, a := range list {
-				times[j] = c.timeAt(a.tp, a.offset)
+				times[j] = [2]int64{-1, -1}
+				if part := c.topics.find(a.tp); part != nil {
+					times[j] = [2]int64{c.timeAt(part, a.offset), part.Log.TimeNear(a.offset)}
+				}
 			}
 			c.tell(func() { ch <- answer{i, times} }) // buffered: never blocks
 		})
@@ -291,8 +294,11 @@ func (b *Broker) fillLagTimes(asks [][]lagAsk) {
 		select {
 		case a := <-ch:
 			for j, t := range a.times {
-				if t >= 0 {
-					*asks[a.core][j].seconds = float64(max(0, now-t)) / 1000
+				if o := asks[a.core][j].of; t[0] >= 0 {
+					o.LagTime = float64(max(0, now-t[0])) / 1000
+					o.Age = o.LagTime
+				} else if t[1] >= 0 {
+					o.Age = float64(max(0, now-t[1])) / 1000
 				}
 			}
 		case <-timeout:
@@ -302,11 +308,7 @@ func (b *Broker) fillLagTimes(asks [][]lagAsk) {
 }
 
 // timeAt is the timestamp of the batch that holds an offset, if it is in memory.
-func (c *Core) timeAt(tp protocol.TopicPartition, offset int64) int64 {
-	part := c.topics.find(tp)
-	if part == nil {
-		return -1
-	}
+func (c *Core) timeAt(part *partition, offset int64) int64 {
 	exts, where := part.Log.Locate(offset, part.Log.Marks().High, 1, true, nil)
 	if where != segment.InMemory {
 		return -1

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"strings"
 
 	"millrace/engine/share/state"
 	"millrace/internal/admin/status"
@@ -46,8 +47,8 @@ func (c *Core) groupFigures() []status.Group {
 	for i, g := range listed {
 		members, balancer := c.groups.rules.Count(g.Group)
 		groups[i] = status.Group{
-			Name: g.Group, State: g.GroupState, Protocol: balancer, Members: members,
-			Rebalances: c.groups.rules.Rebalances(g.Group),
+			Name: g.Group, Type: strings.ToLower(g.GroupType), State: g.GroupState, Protocol: balancer,
+			Members: members, Rebalances: c.groups.rules.Rebalances(g.Group),
 		}
 		byName[g.Group] = &groups[i]
 	}

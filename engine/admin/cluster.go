@@ -100,6 +100,9 @@ func (k *Cluster) Endpoint(s *conn.Session, id protocol.NodeID) (hot.Endpoint, b
 	if b == nil {
 		return hot.Endpoint{}, false
 	}
+	if s.Internal { // the console dials brokers by their ids
+		return hot.Endpoint{ID: id, Host: "node-" + strconv.Itoa(int(id)), Port: 9092, Rack: b.Rack}, true
+	}
 	if id == k.Node {
 		return hot.Endpoint{ID: id, Host: cmp.Or(own.Host, s.Local), Port: own.Port, Rack: b.Rack}, true
 	}

@@ -114,8 +114,9 @@ func (s *Set) accept(listener int32) {
 // Newcomer is a socket that was accepted, on its way to the core that adopts it.
 type Newcomer struct {
 	Fd, Listener int32
-	Local, Host  string // the address that it connected to, and its own, without port
-	Unknown      bool   // it has no principal until Set.Authenticated
+	Local, Host  string   // the address that it connected to, and its own, without port
+	Internal     *Session // of the broker's console, which came by no listener
+	Unknown      bool     // it has no principal until Set.Authenticated
 
 	TLS stage.Acceptor // of its listener; nil: plaintext
 }
@@ -207,8 +208,14 @@ func (s *Set) Due() *Newcomer {
 	return s.admission.held.Pop()
 }
 
+// Uncounted stands for the listener of a connection that Admit has not seen.
+const Uncounted = -1
+
 // CountOut forgets a connection that Admit counted.
 func (s *Set) CountOut(host string, listener int32) {
+	if listener == Uncounted {
+		return
+	}
 	a := &s.admission
 	a.total--
 	a.gates[listener].open--

@@ -32,6 +32,7 @@ type Conn struct {
 	session   *Session
 	tls       *tlsbuf.Stream // nil: the socket carries the client's bytes as they are
 	handshake *handshake     // nil once it is over
+	arrival   arrival
 	lastUsed  clock.Instant
 
 	in    input
@@ -136,6 +137,9 @@ func (s *Set) Adopt(n *Newcomer) {
 	if n.Unknown {
 		s.welcome(cn)
 	}
+	if n.Internal != nil {
+		cn.session = n.Internal
+	}
 	s.core.Stats.Accepted++
 	if n.TLS != nil {
 		s.secure(cn, n.TLS)
@@ -197,7 +201,11 @@ func (s *Set) reap(cn *Conn) {
 	}
 	s.live--
 	s.free = append(s.free, cn.slot)
-	s.core.Gone(cn.session.Host, cn.session.Listener)
+	listener := cn.session.Listener
+	if cn.session.Internal {
+		listener = Uncounted
+	}
+	s.core.Gone(cn.session.Host, listener)
 }
 
 func (s *Set) close(fd int32) { s.op(netio.Op{Kind: netio.OpClose, Fd: fd, Tag: tagNobody}) }

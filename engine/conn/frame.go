@@ -68,6 +68,9 @@ func (s *Set) TakeFrame(cn *Conn) *Frame {
 // partOfFrame notes how much of a frame is needed, of which b is here. A large one that has to
 // wait for something else than its bytes is left in the socket until then.
 func (s *Set) partOfFrame(cn *Conn, b []byte, need int) {
+	if cn.in.need == 0 {
+		cn.arrival = arrival{cn.due.tail, s.now}
+	}
 	cn.in.need = need
 	if need <= smallFrame {
 		return

@@ -36,6 +36,8 @@ type Cluster struct {
 	// Stall is how long a write of the log may take; 0: 10 s. A leader whose disk hangs would go on with its
 	// heartbeats, so that nobody takes over (hashicorp/raft #503): it ends instead.
 	Stall time.Duration
+
+	Console func(net.Conn) // serves and closes what another broker's console has dialled; may be nil
 }
 
 // clusterTrailing entries stay behind a snapshot, so that members seldom need one.

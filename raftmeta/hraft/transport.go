@@ -58,6 +58,8 @@ func (n *Node) taken(c net.Conn, from peerport.Hello) {
 		in.streams.give(c)
 	case in != nil && from.Kind == peerport.Control:
 		n.serve(c, from)
+	case n.c.Console != nil && from.Kind == peerport.Console:
+		n.c.Console(bind(n.ctx, c))
 	case take != nil && from.Kind == peerport.Data:
 		if s, err := peerport.Detach(c); err == nil {
 			(*take)(from.Node, from.Route, s)

@@ -30,6 +30,7 @@ const (
 	Raft                // hashicorp/raft's transport
 	Control             // proposals, heartbeats, membership
 	Data                // core to core
+	Console             // console to console
 )
 
 // Hello is who speaks.
