@@ -253,7 +253,7 @@ func TestAssignedSurvivesGarbage(t *testing.T) {
 
 func TestRecordJSON(t *testing.T) {
 	r := &kgo.Record{Topic: "t", Value: []byte{0xff}, Headers: []kgo.RecordHeader{{Key: "h", Value: []byte("<v>")}}}
-	b, err := json.Marshal(recordJSON(r))
+	b, err := json.Marshal(RecordJSON(r))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 func clusterCommand(a *App) *cobra.Command {
 	return Noun("cluster", "Show brokers, health and disk use; move replicas and votes",
 		clusterInfo(a), clusterHealth(a), clusterLogDirs(a), clusterVersions(a), clusterCores(a), clusterMove(a),
-		clusterStatus(a), clusterBalance(a), clusterDrain(a), clusterVoters(a), clusterUnregister(a))
+		clusterStatus(a), clusterBalance(a), clusterDrain(a), clusterMoves(a), clusterVoters(a), clusterUnregister(a))
 }
 
 type brokerRow struct {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/internal/cli/balance"
@@ -166,7 +167,7 @@ func (m *mover) reassign(ctx context.Context, moves []*balance.Partition) error 
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			if p.ErrorCode != 0 {
+			if p.ErrorCode != 0 && p.ErrorCode != kerr.NoReassignmentInProgress.Code { // too late to cancel
 				return Refused(fmt.Sprint(t.Topic, "/", p.Partition), p.ErrorCode, p.ErrorMessage)
 			}
 		}

@@ -37,6 +37,8 @@ type App struct {
 	timeout time.Duration
 	silent  bool // nobody reads why it failed
 
+	embedded *Embedded // nil in a terminal
+
 	in      io.Reader
 	out     io.Writer
 	cl      *kgo.Client
@@ -87,6 +89,9 @@ func (a *App) client(ctx context.Context) (*kgo.Client, error) {
 func (a *App) Open(cmd *cobra.Command, run func(ctx context.Context, args []string) error) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		a.in, a.out = cmd.InOrStdin(), cmd.OutOrStdout()
+		if a.embedded != nil {
+			return run(cmd.Context(), args)
+		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		return run(ctx, args)
@@ -113,6 +118,9 @@ func (a *App) connect(ctx context.Context, opts ...kgo.Opt) error {
 		kgo.RetryTimeout(a.timeout),
 		kgo.MetadataMinAge(100 * time.Millisecond),
 	}, opts)
+	if a.embedded != nil {
+		opts = append(opts, a.embedded.Client...)
+	}
 	cl, err := kgo.NewClient(opts...)
 	if err != nil {
 		return Usage("%w", err)

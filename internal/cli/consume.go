@@ -210,7 +210,7 @@ func (c *consumption) print(records []*kgo.Record) error {
 		}
 		c.count++
 		if c.a.json {
-			line, err := json.Marshal(recordJSON(r))
+			line, err := json.Marshal(RecordJSON(r))
 			if err != nil {
 				return err
 			}
@@ -243,7 +243,8 @@ type jsonRecord struct {
 	Headers   []jsonHeader `json:"headers,omitempty"`
 }
 
-func recordJSON(r *kgo.Record) jsonRecord {
+// RecordJSON is what topic consume --json encodes of a record.
+func RecordJSON(r *kgo.Record) any {
 	j := jsonRecord{
 		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(),
 		Key: jsonBytes(r.Key), Value: jsonBytes(r.Value),

@@ -28,15 +28,15 @@ func groupExplain(a *App) *cobra.Command {
 		if a.json {
 			return a.Show(s)
 		}
-		for _, line := range explained(args[0], &s) {
+		for _, line := range Explained(args[0], &s) {
 			fmt.Fprintln(a.out, line)
 		}
 		return nil
 	})
 }
 
-// explained is what there is to say of a group, the most important first.
-func explained(name string, s *figures.GroupState) []string {
+// Explained is what there is to say of a group, the most important first.
+func Explained(name string, s *figures.GroupState) []string {
 	line := fmt.Sprintf("%s is a %s group with %s, in state %s", name, s.Type, count(s.Members, "member"), s.State)
 	if s.Since > 0 {
 		line += " for " + lasting(s.Since)

@@ -36,7 +36,7 @@ Its members are alive, but have committed nothing for 10m: what they do with a r
 The last commit was 10m ago: offset 3 of t/1.
 Transactions without an end have offsets of 1 partition: consumers wait for them. See 'millrace txn'.`},
 	} {
-		if got := strings.Join(explained("g", &c.of), "\n"); got != c.want {
+		if got := strings.Join(Explained("g", &c.of), "\n"); got != c.want {
 			t.Errorf("%s\nnot\n%s", got, c.want)
 		}
 	}

@@ -85,6 +85,10 @@ func number(s string) bool {
 
 // Show writes v as JSON when asked, the tables otherwise, a blank line between.
 func (a *App) Show(v any, tables ...*Table) error {
+	if a.embedded != nil {
+		a.embedded.show(v, tables)
+		return nil
+	}
 	if a.json {
 		enc := json.NewEncoder(a.out)
 		enc.SetIndent("", "  ")
