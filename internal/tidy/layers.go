@@ -70,7 +70,8 @@ var layers = []layer{
 		path: "cmd",
 		project: []string{
 			"engine", "loadgen", "bench", "raftmeta", "segment", "netio", "protocol", "internal/cli", "internal/admin",
-			"internal/kafkadir", "internal/profile", "internal/jaas", "internal/oauth", "internal/tlsio",
+			"internal/kafkadir",
+			"internal/console", "internal/profile", "internal/jaas", "internal/oauth", "internal/tlsio",
 		},
 		external: []string{"github.com/spf13/cobra", xsys},
 	},
@@ -109,6 +110,10 @@ var layers = []layer{
 	},
 	{path: "internal/admin", project: []string{"protocol"}, external: []string{"github.com/prometheus", kmsg}},
 	{path: "internal/admin/status"},
+	{
+		path: "internal/console", external: []string{franz, "google.golang.org/protobuf"},
+		project: []string{"internal/admin", "internal/cli", "protocol", "raftmeta/configdef"},
+	},
 	{path: "internal/kafkadir", project: []string{"segment", "protocol"}},
 }
 

@@ -1,0 +1,213 @@
+// Package browse finds records of a topic for somebody to look at, within bounds that no topic can stretch: it runs
+// in the broker's process.
+//
+// Not its job: transactions (it reads uncommitted), and what the bytes mean.
+package browse
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"millrace/internal/cli"
+	"millrace/protocol/batch"
+)
+
+// The bounds of one run.
+const (
+	timeMax    = 5 * time.Second
+	bytesMax   = 64 << 20 // read and inflated
+	batchMax   = 16 << 20 // inflated
+	keptMax    = 16 << 20 // bytes of the result
+	headersMax = 1000     // of a record: each costs far more here than in its batch
+	searched   = 100_000  // of the newest records, by a filter
+)
+
+// Scan is a search and its result.
+type Scan struct {
+	Topic     string
+	Partition int    // −1: all
+	From      string // as --offset of millrace topic consume; "": the newest
+	Most      int
+	Match     func(*kgo.Record) bool // nil: all
+
+	Records     []*kgo.Record // the newest first, or with From the oldest
+	Seen, Bytes int
+	Stopped     string // what was left out and why, as a sentence
+
+	next       map[int32]int64
+	kept, left int
+}
+
+// Next is the offset behind what was read of Partition.
+func (s *Scan) Next() int64 { return s.next[int32(s.Partition)] }
+
+// Run reads through a client with these options. Another run adds what has come since.
+func (s *Scan) Run(ctx context.Context, client []kgo.Opt) error {
+	ctx, cancel := context.WithTimeout(ctx, timeMax)
+	defer cancel()
+	// Fetch names its topic up to that version.
+	cl, err := kgo.NewClient(append(client, kgo.MaxVersions(kversion.V2_8_0()), kgo.BrokerMaxReadBytes(2*batchMax),
+		kgo.FetchMaxBytes(batchMax), kgo.RequestRetries(1))...)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	spans, err := cli.Spans(ctx, cl, s.Topic, s.Partition, cmp.Or(s.From, "start"))
+	if err != nil {
+		return err
+	}
+	if s.left, s.Stopped = bytesMax, ""; s.next == nil {
+		s.next = make(map[int32]int64)
+	}
+	spans = slices.DeleteFunc(spans, func(p cli.Span) bool {
+		return p.Leader >= 0 && max(p.From, s.next[p.Partition]) >= p.End
+	})
+	for i, p := range spans {
+		p.From = max(p.From, s.next[p.Partition])
+		if first := p.End - int64(max(searched/len(spans), 1)); s.From == "" && s.Match != nil && first > p.From {
+			p.From, s.Stopped = first, "Only the newest were searched: say from where to search older ones."
+		} else if s.From == "" && s.Match == nil {
+			p.From = max(p.From, p.End-2*int64(s.Most)) // every other one may be a transaction's marker
+		}
+		err := s.partition(ctx, cl, p)
+		if s.left <= 0 || ctx.Err() != nil {
+			s.Stopped = fmt.Sprintf("A limit of bytes or time ended the search after %d of %d partitions: "+
+				"choose a partition, or where to begin.", i, len(spans))
+			break
+		} else if err != nil {
+			s.Stopped = fmt.Sprintf("Partition %d is left out: %v.", p.Partition, err)
+		}
+	}
+	s.trim()
+	return nil
+}
+
+func (s *Scan) partition(ctx context.Context, cl *kgo.Client, p cli.Span) error {
+	if p.Leader < 0 {
+		return kerr.LeaderNotAvailable
+	}
+	wanted := s.Most
+	for piece := int32(32 << 10); p.From < p.End && wanted > 0 && s.left > 0; piece = min(2*piece, 1<<20) {
+		data, err := fetch(ctx, cl.Broker(int(p.Leader)), s.Topic, p, piece)
+		if err != nil {
+			return err
+		}
+		s.left, s.Bytes = s.left-len(data), s.Bytes+len(data)
+		before := p.From
+		for wanted > 0 && s.left > 0 {
+			v, _, err := batch.Next(data)
+			if err != nil { // the end, or a batch that was cut
+				break
+			}
+			data = data[len(v):]
+			p.From = max(p.From, s.batch(ctx, v, p, &wanted))
+			s.next[p.Partition] = p.From
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+		}
+		if p.From == before {
+			break
+		}
+	}
+	return nil
+}
+
+func fetch(ctx context.Context, b *kgo.Broker, topic string, p cli.Span, most int32) ([]byte, error) {
+	req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.Partition, p.From, most
+	req.ReplicaID, req.MaxBytes = -1, most
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+	resp, err := req.RequestWith(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
+		return nil, kerr.ErrorForCode(resp.ErrorCode)
+	}
+	got := &resp.Topics[0].Partitions[0]
+	return got.RecordBatches, kerr.ErrorForCode(got.ErrorCode)
+}
+
+// batch keeps the records that match, and gives the offset to go on from.
+func (s *Scan) batch(ctx context.Context, v batch.View, p cli.Span, wanted *int) int64 {
+	if v.IsControl() {
+		return v.NextOffset()
+	}
+	plain, err := v.Inflate(nil, batchMax)
+	if err != nil {
+		s.left -= batchMax
+		s.Stopped = fmt.Sprintf("The batch at %d/%d is left out: %v.", p.Partition, v.BaseOffset(), err)
+		return v.NextOffset()
+	}
+	s.left -= max(len(plain)-len(v), 0)
+	for it := v.Records(plain); it.Next(); {
+		in := &it.Record
+		if in.Offset < p.From {
+			continue
+		} else if *wanted == 0 || s.left <= 0 || ctx.Err() != nil {
+			return in.Offset
+		}
+		r := &kgo.Record{Topic: s.Topic, Partition: p.Partition, Offset: in.Offset,
+			Timestamp: time.UnixMilli(in.Timestamp), Key: bytes.Clone(in.Key), Value: bytes.Clone(in.Value)}
+		if in.HeaderCount() > headersMax {
+			s.Stopped = fmt.Sprintf("The %d headers of %d/%d are left out.", in.HeaderCount(), p.Partition, in.Offset)
+		} else {
+			for _, h := range in.Headers(nil) {
+				r.Headers = append(r.Headers, kgo.RecordHeader{Key: string(h.Key), Value: bytes.Clone(h.Value)})
+			}
+		}
+		if s.Seen++; s.Match == nil || s.Match(r) {
+			if s.keep(r); s.From != "" {
+				*wanted--
+			}
+		}
+	}
+	return v.NextOffset()
+}
+
+func weight(r *kgo.Record) int {
+	n := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += 64 + len(h.Key) + len(h.Value)
+	}
+	return n
+}
+
+func (s *Scan) keep(r *kgo.Record) {
+	s.Records, s.kept = append(s.Records, r), s.kept+weight(r)
+	if s.From != "" && s.kept > keptMax {
+		s.left = 0 // so that Next skips nothing
+	} else if len(s.Records) > 2*s.Most || s.kept > 2*keptMax {
+		s.trim()
+	}
+}
+
+// trim orders the records, by time where they are of several partitions, and drops those that are too many.
+func (s *Scan) trim() {
+	slices.SortFunc(s.Records, func(a, b *kgo.Record) int {
+		if s.From == "" {
+			a, b = b, a
+		}
+		if s.Partition >= 0 {
+			return cmp.Compare(a.Offset, b.Offset)
+		}
+		return cmp.Or(a.Timestamp.Compare(b.Timestamp), cmp.Compare(a.Offset, b.Offset))
+	})
+	n, most := 0, min(len(s.Records), s.Most)
+	for s.kept = 0; n < most && s.kept <= keptMax; n++ {
+		s.kept += weight(s.Records[n])
+	}
+	if s.Records = slices.Delete(s.Records, n, len(s.Records)); n < most {
+		s.Stopped = "More of this size do not fit."
+	}
+}
