@@ -2,9 +2,12 @@ package main
 
 import (
 	"errors"
+	"io"
 	"log/slog"
 	"os"
 	"time"
+
+	"millrace/internal/console"
 )
 
 // appended is a file that is opened for each write, so that logrotate may move it away without a signal.
@@ -34,7 +37,8 @@ func (s settings) audit(o *options) (flush func(), err error) {
 	if _, err := file.Write(nil); err != nil {
 		return nil, s.refuse(setAudit, "%v", err)
 	}
-	out := newOutlet(file)
+	o.web.audit = new(console.Lines)
+	out := newOutlet(io.MultiWriter(o.web.audit, file))
 	out.tellLost = func(lines int) {
 		slog.New(slog.NewJSONHandler(file, nil)).Warn("audit", "why", "lost: the file was too slow", "n", lines)
 	}

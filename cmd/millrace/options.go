@@ -21,8 +21,9 @@ type options struct {
 	engine engine.Config
 	peers  peers
 	tls    certificates
-	open   []engine.Listener   // beyond loopback, and not both encrypted and authenticated
-	admin  string              // HOST:PORT, "" for none
+	open   []engine.Listener // beyond loopback, and not both encrypted and authenticated
+	admin  string            // HOST:PORT, "" for none
+	web    web
 	series int                 // metrics.max.series
 	idle   []string            // what was accepted without effect
 	unkept []configdef.Promise // what was promised and is not done, where that is allowed
@@ -64,6 +65,7 @@ func (s settings) options() (*options, error) {
 			o.unkept = append(o.unkept, unkept...)
 			return err
 		},
+		func() error { return s.web(o, insecure) },
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -251,15 +253,12 @@ func (s settings) listen(o *options, insecure bool) error {
 		o.admin = ""
 		return nil
 	}
-	host, port, err := net.SplitHostPort(o.admin)
+	_, port, err := net.SplitHostPort(o.admin)
 	if err == nil {
 		_, err = strconv.ParseUint(port, 10, 16)
 	}
 	if err != nil {
 		return s.refuse(setAdmin, "want HOST:PORT, or none")
-	}
-	if !loopback(host) && !insecure {
-		return insecureRefusal(setAdmin, o.admin)
 	}
 	return nil
 }

@@ -166,11 +166,14 @@ func (r *runner) openQuorum(q engine.QuorumOptions) (raftmeta.Quorum, error) {
 		q.OnFatal(err)
 		r.failed <- err
 	}
-	return hraft.Join(context.Background(), o, hraft.Cluster{
+	node, err := hraft.Join(context.Background(), o, hraft.Cluster{
 		Listener: l, Address: p.self, Peers: p.all, Secret: p.secret, TLS: r.tls.peer,
 		ID: cmp.Or(q.Cluster, r.engine.ClusterID), Directory: q.Directory,
 		Controller: controller.Options{Session: r.engine.Cluster.Session, Rebalance: p.rebalance},
+		Console:    r.web.servePeer,
 	})
+	r.web.quorum.Store(node)
+	return node, err
 }
 
 func recoverCommand() *cobra.Command {

@@ -121,9 +121,7 @@ func (r *runner) startAdmin(src *source) (*admin.Server, error) {
 	if r.admin == "" {
 		return nil, nil
 	}
-	web, err := admin.Start(admin.Options{
-		Addr: r.admin, Source: src, Mover: src, Groups: src, Pprof: r.flags.pprof, MaxSeries: r.series,
-		Log: r.log, Level: r.engine.LogLevel})
+	web, err := admin.Start(r.adminOptions(src))
 	if errors.Is(err, syscall.EADDRINUSE) {
 		if lockHolder(filepath.Join(r.engine.DataDir, "lock")) > 0 { // the same command twice
 			return nil, r.explain(vfs.ErrLocked)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"os/signal"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"millrace/internal/cli"
+	"millrace/internal/console"
 
 	"github.com/spf13/cobra"
 )
@@ -55,7 +57,8 @@ func serveCommand() *cobra.Command {
 		began := time.Now()
 		signals := wishes() // first of all: what comes from now on is a clean end
 		defer signal.Stop(signals)
-		out := newOutlet(cmd.ErrOrStderr())
+		lines := new(console.Lines)
+		out := newOutlet(io.MultiWriter(lines, cmd.ErrOrStderr()))
 		defer out.flush(time.Second)
 		log, level, err := f.logger(out)
 		if err != nil {
@@ -70,7 +73,7 @@ func serveCommand() *cobra.Command {
 			return err
 		}
 		o.warn(log, named)
-		o.engine.Log, o.engine.LogLevel = log, level
+		o.engine.Log, o.engine.LogLevel, o.web.log = log, level, lines
 		o.engine.Version = cli.Version()
 		flush, err := s.audit(o)
 		if err != nil {

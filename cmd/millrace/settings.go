@@ -54,6 +54,7 @@ var own = map[string]bool{
 	setAdmin: true, setInsecure: true, setPlaintext: true, setCluster: true, setCache: true, setCores: true,
 	setDurability: true, setIO: true, setJournal: true, setJournalDir: true, setJournals: true, setMemory: true,
 	setGroups: true, setSeries: true, setStall: true, setAudit: true,
+	setTokens: true, setReaders: true, setAdmins: true, setHosts: true, setConsole: true, setRegistry: true,
 	setPeers: true, setPeerBind: true, setPeerSelf: true, setSecret: true,
 	setPeerProtocol: true, setAdminProtocol: true,
 }
