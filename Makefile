@@ -68,6 +68,10 @@ compat-cluster: build ## the same clients against three brokers that are restart
 compat-frameworks: build ## Kafka Connect, MirrorMaker, Flink, Spark, Debezium (needs PostgreSQL): killed, compared
 	./test/compat/run.sh -only connect,mirror-maker,flink,spark,debezium
 
+.PHONY: test-console
+test-console: ## the console in headless Chromium, and what it costs (SHORT=1: smaller, and no time is judged)
+	./test/console/run.sh $(if $(SHORT),-short -run Browser,-run 'Browser|Cost')
+
 race: ## unit tests under the race detector (needs a C compiler)
 	CGO_ENABLED=1 go test -race -count=1 -p $(JOBS) -timeout 20m ./...
 
