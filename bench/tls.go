@@ -6,6 +6,7 @@ import (
 	"crypto"
 	"crypto/tls"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -48,6 +49,9 @@ func (b *brokers) tlsVariants() []*record.Variant {
 	s.ca, s.addrs = pki.NewCA("bench"), map[[2]string]string{}
 	s.trust = pki.Write(b.plan.Work, "ca.pem", s.ca.CertPEM())
 	b.plan.Warm = func(context.Context, *record.Experiment, *record.Variant) error { return nil } // each load does
+	if os.Getenv("WARM") == "" {                                                                  // a cold JVM would flatter us
+		b.plan.WarmJVM = max(b.plan.WarmJVM, 12*time.Second)
+	}
 	own := func(name, of, note string, settings map[string]string, args ...string) *record.Variant {
 		for k, v := range settings {
 			args = append(args, "--set", k+"="+v)
