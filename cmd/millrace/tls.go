@@ -32,6 +32,10 @@ func (s settings) tls(o *options) (err error) {
 			if l.TLS, err = s.tlsServer(t, l.Name, l); err != nil {
 				return err
 			}
+			asked := s.text(s.ofListener(l.Name, "", setClientAuth), "none") != "none"
+			if asked && s.clientAuth(l) == tls.NoClientCert {
+				o.idle = append(o.idle, setClientAuth+" (for "+l.Name+" it needs the listener's prefix)")
+			}
 		}
 	}
 	admin, errAdmin := s.port(o, setAdminProtocol, adminListener)

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"net"
 	"runtime"
+	"runtime/debug"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -171,4 +173,22 @@ func TestPeersCheckWhomTheyDial(t *testing.T) {
 		}
 		_ = c.Close()
 	}
+}
+
+// engine/tlsbuf counts on it that a fault comes out of crypto/tls, its assembly too, as a panic with an address.
+func TestSealOfPageThatFaults(t *testing.T) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	page, err := syscall.Mmap(-1, 0, 4096, syscall.PROT_NONE, syscall.MAP_PRIVATE|syscall.MAP_ANON)
+	must(t, err)
+	for _, version := range versions {
+		func() {
+			defer func() {
+				if _, fault := recover().(interface{ Addr() uintptr }); !fault {
+					t.Errorf("%x: no fault", version)
+				}
+			}()
+			dial(server(t), as(alice, version)).Records.Seal(nil, page)
+		}()
+	}
+	must(t, syscall.Munmap(page))
 }
