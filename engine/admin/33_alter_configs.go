@@ -122,8 +122,8 @@ func (k *Cluster) alter(a *alteration, plan func(i int) (raftmeta.ResourceEdits,
 		}
 	}
 	decide := func(failed any) {
-		if err, ok := failed.(error); ok {
-			*a.reload = raftmeta.Item{Code: protocol.InvalidRequest, Message: err.Error()}
+		if why, ok := failed.(string); ok {
+			*a.reload = raftmeta.Item{Code: protocol.InvalidRequest, Message: why}
 			i := slices.IndexFunc(at, func(i int) bool { return &a.items[i] == a.reload })
 			cmd.Resources, at = slices.Delete(cmd.Resources, i, i+1), slices.Delete(at, i, i+1)
 		}
@@ -135,7 +135,12 @@ func (k *Cluster) alter(a *alteration, plan func(i int) (raftmeta.ResourceEdits,
 		decide(nil)
 		return
 	}
-	k.core.Work(func() any { return k.ReloadTLS() }, decide)
+	k.core.Work(func() any {
+		if err := k.ReloadTLS(); err != nil {
+			return err.Error()
+		}
+		return nil
+	}, decide)
 }
 
 // refusal is what stands in the way before values are looked at.

@@ -35,7 +35,7 @@ const (
 )
 
 type handshake struct {
-	stage.Handshake
+	tls   stage.Handshake
 	state handshakeState
 	begun bool
 	bytes int // received
@@ -48,13 +48,13 @@ type handshakes struct {
 }
 
 func (s *Set) secure(cn *Conn, a stage.Acceptor) {
-	cn.tls, cn.handshake = tlsbuf.New(&s.sealed), &handshake{Handshake: a.Accept()}
+	cn.tls, cn.handshake = tlsbuf.New(&s.sealed), &handshake{tls: a.Accept()}
 }
 
 // readHandshake is Read until the handshake is over.
 func (s *Set) readHandshake(cn *Conn) {
 	switch h := cn.handshake; {
-	case cn.tls.Pending() && cn.tls.Feed(h.Handshake):
+	case cn.tls.Pending() && cn.tls.Feed(h.tls):
 		waiting := &s.handshakes.fresh
 		if h.begun {
 			waiting = &s.handshakes.begun
@@ -94,7 +94,7 @@ func (s *Set) startSteps() {
 			h := cn.handshake
 			h.state, h.begun = handshakeRuns, true
 			all.running++
-			s.core.WorkCrypto(func() any { return h.Step() }, func(v any) {
+			s.core.WorkCrypto(func() any { return h.tls.Step() }, func(v any) {
 				all.running--
 				s.stepped(s.Find(to), h, v.(stage.Flight))
 				s.startSteps()
@@ -137,5 +137,5 @@ func (s *Set) abandon(cn *Conn) {
 }
 
 func (s *Set) abort(h *handshake) {
-	s.core.WorkCrypto(func() any { h.Abort(); return nil }, func(any) {})
+	s.core.WorkCrypto(func() any { h.tls.Abort(); return nil }, func(any) {})
 }
