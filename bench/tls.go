@@ -48,8 +48,9 @@ func (b *brokers) tlsVariants() []*record.Variant {
 	s := &b.secured
 	s.ca, s.addrs = pki.NewCA("bench"), map[[2]string]string{}
 	s.trust = pki.Write(b.plan.Work, "ca.pem", s.ca.CertPEM())
-	b.plan.Warm = func(context.Context, *record.Experiment, *record.Variant) error { return nil } // each load does
-	if os.Getenv("WARM") == "" {                                                                  // a cold JVM would flatter us
+	// Each load warms a JVM on its own path.
+	b.plan.Warm = func(context.Context, *record.Experiment, *record.Variant) error { return nil }
+	if os.Getenv("WARM") == "" { // a cold JVM would flatter us
 		b.plan.WarmJVM = max(b.plan.WarmJVM, 12*time.Second)
 	}
 	own := func(name, of, note string, settings map[string]string, args ...string) *record.Variant {
