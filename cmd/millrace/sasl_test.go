@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -90,5 +92,46 @@ func TestCVE_2025_27818(t *testing.T) {
 		"listener.name.sasl_plaintext.plain.sasl.server.callback.handler.class=com.example.Ldap",
 	} {
 		wantUsage(t, withSASL(t, setting), "classes are not loaded")
+	}
+}
+
+// saslChanges are the settings that act only on a listener with SASL, each with a value that shows it.
+var saslChanges = map[string]string{
+	setMechanisms: "PLAIN,OAUTHBEARER", setJAAS: "x", setJWKS: "file:///none", setIssuer: "x", setAudience: "x",
+	"sasl.server.callback.handler.class": "x", "sasl.server.max.receive.size": "7", "connections.max.reauth.ms": "7",
+	"connection.failed.authentication.delay.ms": "7", bearerPrefix + "jwt.validator.class": "x",
+	bearerPrefix + "sub.claim.name": "iss", bearerPrefix + "clock.skew.seconds": "0",
+	bearerPrefix + "jwks.endpoint.refresh.ms": "7", bearerPrefix + "jwks.endpoint.retry.backoff.ms": "7",
+	bearerPrefix + "jwks.endpoint.retry.backoff.max.ms": "7",
+}
+
+func TestEverySettingReachesSASL(t *testing.T) {
+	issuer := pki.NewIssuer()
+	token, now := issuer.Token("app", -10*time.Second), time.Now().UnixMilli()
+	base := []string{"listeners=SASL_PLAINTEXT://127.0.0.1:0", "allow.insecure=true", setMechanisms + "=OAUTHBEARER",
+		setJWKS + "=file://" + pki.Write(t.TempDir(), "jwks", issuer.JWKS()), setIssuer + "=" + issuer.Name,
+		setAudience + "=" + issuer.Audience}
+	effect := func(words ...string) string {
+		o, err := given(append(base, words...)...).options()
+		if err == nil {
+			err = o.issuers[0].Start(t.Context(), slog.New(slog.DiscardHandler))
+		}
+		if err != nil {
+			return err.Error()
+		}
+		l, keys := o.engine.Listeners[0].SASL, o.issuers[0]
+		subject, _, _ := l.Verify(token, now)
+		return fmt.Sprint(subject, l.Mechanisms, l.FailureDelay, l.ReceiveMax, keys.Refresh, keys.Retry, keys.RetryMax)
+	}
+	const usual = "app[{OAUTHBEARER 0}] 100ms 0 1h0m0s 100ms 10s"
+	if got := effect(); got != usual {
+		t.Fatal(got)
+	}
+	for name, value := range saslChanges {
+		for _, prefix := range []string{"", "listener.name.sasl_plaintext."} {
+			if effect(prefix+name+"="+value) == usual {
+				t.Errorf("%s%s=%s changes nothing", prefix, name, value)
+			}
+		}
 	}
 }

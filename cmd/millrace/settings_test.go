@@ -255,6 +255,9 @@ func TestEverySettingReachesTheEngine(t *testing.T) {
 			if strings.HasPrefix(name, "ssl.") {
 				break // TestEverySettingReachesTLS
 			}
+			if saslChanges[name] != "" {
+				break // TestEverySettingReachesSASL
+			}
 			if reflect.DeepEqual(start("allow.insecure=true", name+"="+v), plain) {
 				t.Errorf("%s=%s changes nothing", name, v)
 			}
