@@ -185,6 +185,9 @@ func (a *metadataAsk) failure(ask *kmsg.MetadataRequestTopic, code protocol.Code
 	}
 	if rt.Topic != nil {
 		rt.IsInternal = raftmeta.InternalTopic(*rt.Topic)
+		if code != protocol.InvalidRequest {
+			rt.AuthorizedOperations = a.operations
+		}
 	}
 	return rt
 }

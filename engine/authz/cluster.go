@@ -61,7 +61,9 @@ func editConfigs(c check, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Respons
 		for _, r := range denied {
 			rr, code := add(&resp.Resources), codeOf(guardian(r.ResourceType))
 			rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
-			rr.ErrorCode, rr.ErrorMessage = code, words(code)
+			if rr.ErrorCode = code; r.ResourceType != kmsg.ConfigResourceTypeBrokerLogger {
+				rr.ErrorMessage = words(code)
+			}
 		}
 	})
 }
@@ -157,11 +159,10 @@ func deleteACLs(c check, req *kmsg.DeleteACLsRequest) kmsg.Response {
 }
 
 func describeUsers(c check, req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
-	return itemized(c, acl.Describe, func(resp *kmsg.DescribeUserSCRAMCredentialsResponse, why *string) {
-		resp.ErrorCode, resp.ErrorMessage = clusterDenied, why
+	return itemized(c, acl.Describe, func(resp *kmsg.DescribeUserSCRAMCredentialsResponse, _ *string) {
+		resp.ErrorCode = clusterDenied
 		for range req.Users {
-			r := add(&resp.Results)
-			r.ErrorCode, r.ErrorMessage = clusterDenied, why
+			add(&resp.Results).ErrorCode = clusterDenied
 		}
 	})
 }

@@ -26,13 +26,13 @@ func sharer[T kmsg.Request](group func(req T) *string) rule {
 }
 
 func findCoordinator(c check, req *kmsg.FindCoordinatorRequest) kmsg.Response {
-	t := acl.Group
+	t, why := acl.Group, new("")
 	switch req.CoordinatorType {
 	case 0:
 	case 1:
 		t = acl.TransactionalID
 	default: // share coordinators are asked by brokers alone
-		t = acl.Cluster
+		t, why = acl.Cluster, words(clusterDenied)
 	}
 	lacks := func(key string) bool {
 		if t == acl.Cluster {
@@ -50,7 +50,7 @@ func findCoordinator(c check, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	amend(c, func(resp *kmsg.FindCoordinatorResponse) {
 		for _, key := range denied {
 			co := add(&resp.Coordinators)
-			co.Key, co.ErrorCode, co.ErrorMessage, co.NodeID, co.Port = key, codeOf(t), new(""), -1, -1
+			co.Key, co.ErrorCode, co.ErrorMessage, co.NodeID, co.Port = key, codeOf(t), why, -1, -1
 		}
 	})
 	return c.rest(len(req.CoordinatorKeys))

@@ -169,7 +169,7 @@ func deleteShareOffsets(c check, req *kmsg.DeleteShareGroupOffsetsRequest) kmsg.
 		return worded(no)
 	}
 	denied := strike(&req.Topics, func(i int) bool { return c.lacks(acl.Read, acl.Topic, req.Topics[i].Topic) })
-	amend(c, func(resp *kmsg.DeleteShareGroupOffsetsResponse) {
+	return amend(c, func(resp *kmsg.DeleteShareGroupOffsetsResponse) {
 		if resp.ErrorCode != 0 {
 			return
 		}
@@ -178,5 +178,4 @@ func deleteShareOffsets(c check, req *kmsg.DeleteShareGroupOffsetsRequest) kmsg.
 			rt.Topic, rt.ErrorCode, rt.ErrorMessage = t.Topic, topicDenied, words(topicDenied)
 		}
 	})
-	return c.rest(len(req.Topics))
 }

@@ -115,7 +115,7 @@ var rules = [protocol.KeyCount]rule{
 	protocol.DescribeQuorum:               onCluster(acl.Describe).worded(),
 	protocol.DescribeAcls:                 onCluster(acl.Describe).worded(),
 	protocol.ListConfigResources:          onCluster(acl.DescribeConfigs),
-	protocol.DescribeClientQuotas:         onCluster(acl.DescribeConfigs).worded(),
+	protocol.DescribeClientQuotas:         onCluster(acl.DescribeConfigs),
 	protocol.UpdateFeatures:               onCluster(acl.Alter).worded(),
 	protocol.UnregisterBroker:             onCluster(acl.Alter).worded(),
 	protocol.AddRaftVoter:                 onCluster(acl.Alter).worded(),
