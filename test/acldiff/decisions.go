@@ -19,9 +19,10 @@ type dice struct{ *rand.Rand }
 
 func pick[T any](d dice, from ...T) T { return from[d.IntN(len(from))] }
 
+// name has no character below *: with such names the search for wildcards of Kafka 4.3.1 may never end.
 func (d dice) name() (s string) {
 	for range pick(d, 1, 1, 2, 2, 3, 4) {
-		s += pick(d, "a", "a", "a", "a", "b", "b", "*", "é", "è", "hard", "!")
+		s += pick(d, "a", "a", "a", "a", "b", "b", "*", "é", "è", "hard", "-")
 	}
 	return s
 }
@@ -69,6 +70,19 @@ func (d dice) change(set *acl.Set, say func(line string, answer any)) *acl.Set {
 	return set.Without(set.Select(f))
 }
 
+// starName is what Kafka must answer where it is known to differ: to it a name that begins with * and goes on has
+// no wildcard ACLs.
+type starName bool
+
+func decide(set *acl.Set, name string, allowed func(*acl.Set) bool) any {
+	ours, wildcards := allowed(set), acl.Everything()
+	wildcards.Name, wildcards.AnyName, wildcards.Kind = acl.Wildcard, false, acl.Literal
+	if len(name) > 1 && name[0] == '*' && allowed(set.Without(set.Select(wildcards))) != ours {
+		return starName(!ours)
+	}
+	return ours
+}
+
 // story says the lines for Oracle.java, each with our answer.
 func story(sets int, seed uint64, say func(line string, answer any)) {
 	d := dice{rand.New(rand.NewPCG(seed, 0))}
@@ -84,12 +98,16 @@ func story(sets int, seed uint64, say func(line string, answer any)) {
 		}
 		for i := range 4 {
 			q, host := d.binding(), pick(d, "10.0.0.1", "::ffff:10.0.0.1", "10.0.0.2", "::1", "2001:db8::a:0")
-			r, op := set.RightsOf(q.Principal, host, open), max(q.Operation, acl.Read)
+			if q.Principal == acl.Everyone {
+				q.Principal = "User:c" // at a client of that name Kafka throws
+			}
+			op := max(q.Operation, acl.Read)
 			who := fmt.Sprintf("%s %s %d %d", q.Principal, host, op, q.Type)
 			if name := pick(d, q.Name, q.Name, q.Name, q.Name+"b", ""); i > 0 {
-				say("may "+who+" "+name, r.Allow(op, q.Type, name))
+				say("may "+who+" "+name, decide(set, name,
+					func(s *acl.Set) bool { return s.RightsOf(q.Principal, host, open).Allow(op, q.Type, name) }))
 			} else {
-				say("some "+who, r.AllowSome(op, q.Type))
+				say("some "+who, set.RightsOf(q.Principal, host, open).AllowSome(op, q.Type))
 			}
 		}
 	}
@@ -109,13 +127,16 @@ func decisions(ctx context.Context, jars *kafka.Jars, oracle string, sets int, s
 		story(sets, seed, func(line string, _ any) { fmt.Fprintln(w, line) })
 		_, _ = w.Flush(), in.Close()
 	}()
-	answers, verdicts, differences := bufio.NewScanner(out), map[bool]int{}, 0
+	answers, verdicts, differences := bufio.NewScanner(out), map[any]int{}, 0
 	var since []string // the set was empty
 	story(sets, seed, func(line string, ours any) {
-		if allowed, asked := ours.(bool); asked {
-			verdicts[allowed]++
-		} else if since = append(since, line); strings.HasPrefix(line, "empty") {
+		switch verb, _, _ := strings.Cut(line, " "); verb {
+		case "empty":
 			since = []string{line}
+		case "add", "delete":
+			since = append(since, line)
+		default:
+			verdicts[ours]++
 		}
 		if !answers.Scan() || answers.Text() != fmt.Sprint(ours) {
 			if differences++; differences <= 3 {
@@ -124,8 +145,8 @@ func decisions(ctx context.Context, jars *kafka.Jars, oracle string, sets int, s
 			}
 		}
 	})
-	fmt.Printf("decisions: seed %d, %d sets, %d questions allowed and %d denied, %d differences\n",
-		seed, sets, verdicts[true], verdicts[false], differences)
+	fmt.Printf("decisions: seed %d, %d sets, %d allowed, %d denied, %d star-name, %d other differences\n",
+		seed, sets, verdicts[true], verdicts[false], verdicts[starName(true)]+verdicts[starName(false)], differences)
 	if err := jvm.Wait(); err != nil || differences == 0 {
 		return err
 	}
