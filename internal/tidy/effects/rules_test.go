@@ -23,9 +23,6 @@ var permitted = []struct{ who, what, why string }{
 		"again. Whatever value it has at the moment is right, and a simulation runs one core at a time"},
 	{"(*segment.shared).", "(*sync.Mutex).", "for a moment when a topic comes or goes; nobody holds it longer"},
 	{"(*segment/partdir.Owners).", "(*sync.Mutex).", "the same"},
-
-	{"(*engine/group/consumer.MatchJob).Run", "a call of nobody knows whom", "a helper's work, which the graph takes for " +
-		"the body of another loop over names"},
 }
 
 // pure are packages beside ours whose functions compute and do nothing else.
