@@ -7,3 +7,8 @@ var (
 	QuotaPerCore = tested("quota-per-core", "./engine", "TestQuotaRates")
 	QuotaUnmuted = tested("quota-unmuted", "./engine", "TestQuotaRates")
 )
+
+// The simulation catches them, too.
+func init() {
+	All = append(All, Mutant{"quota-per-core", &QuotaPerCore}, Mutant{"quota-unmuted", &QuotaUnmuted})
+}

@@ -28,6 +28,8 @@ type Broker struct {
 
 	// LieAboutSync is a mutant: the disk says durable and is not.
 	LieAboutSync bool
+	// Secured: with TLS, principals, ACLs and quotas (security.go).
+	Secured bool
 }
 
 // RunBroker runs one seed. An error names the rule that was broken.
@@ -99,6 +101,7 @@ type brokerRun struct {
 	members   []*simMember
 	beating   []*simGroup // of the consumer and the streams protocol
 	shares    *shareGroup // nil: there is none
+	security  *security   // nil: the run is not secured
 	trimmers  []*simTrimmer
 	greedy    []*simGreedy
 	ledger    *ledger // nil: there are no transactions
@@ -174,6 +177,17 @@ func newBrokerRun(o Broker) *brokerRun {
 		panic(err)
 	}
 	b.found()
+	if b.crowded() {
+		b.invite()
+	}
+	return b
+}
+
+// crowded says whether the usual clients take part. Most secured runs leave their time to the guests.
+func (b *brokerRun) crowded() bool { return !b.o.Secured || b.o.Seed%8 == 4 }
+
+// invite makes the usual clients.
+func (b *brokerRun) invite() {
 	for i := range 1 + b.rng.IntN(3) {
 		b.producers = append(b.producers, newProducer(b, i))
 	}
@@ -205,7 +219,6 @@ func newBrokerRun(o Broker) *brokerRun {
 		b.members = append(b.members, newMember(b, g))
 	}
 	newHeartbeaters(b)
-	return b
 }
 
 // found agrees on the cluster and its topics, and writes the identity of the data
@@ -240,8 +253,13 @@ func (b *brokerRun) found() {
 	b.keyed = newKeyedTopic(b, create)
 	create("__consumer_offsets", 4, raftmeta.Config{Name: "cleanup.policy", Value: "compact"},
 		raftmeta.Config{Name: "segment.bytes", Value: fmt.Sprint(4 << (10 + b.rng.IntN(8)))})
-	b.ledger = newLedger(b, create)
-	b.shares = newShareGroup(b, create, propose)
+	if b.crowded() {
+		b.ledger = newLedger(b, create)
+		b.shares = newShareGroup(b, create, propose)
+	}
+	if b.o.Secured {
+		b.security = newSecurity(b, create)
+	}
 	b.image = q.Image()
 	var dir protocol.TopicID
 	dir[0] = 7
@@ -308,7 +326,7 @@ func (b *brokerRun) open() {
 			b.trouble = b.w.disorder(b.fs, recoveryPlaces)
 		}
 		bound := []engine.Listener{{Name: "PLAINTEXT", Bind: "broker:9092", Host: "broker", Port: 9092}}
-		broker, err := engine.NewSimBroker(b.cfg, b.quorum.open, engine.SimHooks{
+		hooks := engine.SimHooks{
 			Bound: bound, Fds: []int32{b.lfd},
 			Wake: func(core int) {
 				if core < len(b.cores) {
@@ -316,7 +334,11 @@ func (b *brokerRun) open() {
 				}
 			},
 			Addrs: func(int32) (string, string) { return "127.0.0.1", "127.0.0.1" },
-		})
+		}
+		if b.o.Secured {
+			b.security.guard(&b.cfg, &hooks)
+		}
+		broker, err := engine.NewSimBroker(b.cfg, b.quorum.open, hooks)
 		if err == nil && !b.w.Disk.Off() {
 			b.w.Disk.PowerOffAfter(1 << 40)
 			b.broker = broker
@@ -340,6 +362,9 @@ func (b *brokerRun) open() {
 	}
 	b.quorum.now = false
 	b.recovered()
+	if b.o.Secured {
+		b.security.govern()
+	}
 }
 
 func (b *brokerRun) addCore(c *engine.Core) {

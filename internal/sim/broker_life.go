@@ -207,6 +207,9 @@ func (b *brokerRun) finish() {
 	}
 	b.reload()
 	b.leave()
+	if b.o.Secured {
+		b.security.finish()
+	}
 	b.stop()
 }
 

@@ -2,10 +2,12 @@ package sim
 
 import (
 	"encoding/binary"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/internal/tlsio/fake"
 	"millrace/protocol"
 )
 
@@ -21,6 +23,11 @@ type link struct {
 	onUp    func()
 	onDown  func()
 	pause   time.Duration // before the next connection; 0: the usual one
+
+	// In a secured run.
+	tls       *fake.Client
+	principal string // of its certificate; "": it comes to the listener with SASL
+	stays     bool   // when all others have left
 }
 
 // asked is a request without its answer.
@@ -31,7 +38,7 @@ type asked struct {
 }
 
 func newLink(b *brokerRun, onUp, onDown func()) *link {
-	l := &link{b: b, onUp: onUp, onDown: onDown,
+	l := &link{b: b, onUp: onUp, onDown: onDown, principal: superUser,
 		format: kmsg.NewRequestFormatter(kmsg.FormatterClientID("sim"))}
 	b.links = append(b.links, l)
 	l.later()
@@ -71,10 +78,18 @@ func (l *link) later() {
 }
 
 func (l *link) dial() {
-	if l.conn != nil || l.b.deserted {
+	if l.conn != nil || l.b.deserted && !l.stays {
 		return
 	}
-	c := l.b.w.Net.Dial(l.b.lfd)
+	fd := l.b.lfd
+	if l.principal == "" {
+		fd = l.b.security.saslFd
+	}
+	c := l.b.w.Net.Dial(fd)
+	if l.b.o.Secured {
+		l.tls = fake.NewClient(l.b.rng.Uint64(), l.principal)
+		c.Write(l.tls.Hello())
+	}
 	l.conn = c
 	l.b.w.Tally[Connections]++
 	c.OnData = func(p []byte) {
@@ -147,10 +162,19 @@ func (l *link) ask(req kmsg.Request, then func(kmsg.Response)) {
 	if then != nil {
 		l.waiting = append(l.waiting, asked{l.corr, resp, then})
 	}
+	if l.tls != nil {
+		raw = l.tls.Seal(raw)
+	}
 	l.conn.Write(raw)
 }
 
 func (l *link) data(p []byte) {
+	if l.tls != nil {
+		plain, reply, err := l.tls.Open(p)
+		l.b.check(!errors.Is(err, fake.ErrRecord), "the broker has sent a bad TLS record")
+		l.conn.Write(reply)
+		p = plain
+	}
 	l.in = append(l.in, p...)
 	for len(l.in) >= 4 {
 		n := int(binary.BigEndian.Uint32(l.in))

@@ -21,4 +21,5 @@ var Committed = []struct {
 	{"storage", 847, "records that were cut came back from a disk that had synced nothing: the model forbade it"},
 	{"storage", 1601, "an index kept an entry that a checkpoint had written for a batch which a crash took"},
 	{"broker", 1558, "readers of old data gave up one half of a piece for the other, for ever"},
+	{"security", 69, "a journal that had taken over one file as large as its limit let producers wait for ever"},
 }

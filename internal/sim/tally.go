@@ -112,6 +112,13 @@ const (
 	Emptied
 	Squeezed
 
+	// Of a secured broker.
+	Logins
+	Allowed
+	Denied
+	Tampered
+	Throttled
+
 	numCounters
 )
 
@@ -148,6 +155,8 @@ var counterNames = [numCounters]string{
 
 	"leaders changed", "eligible replicas elected", "unclean elections", "reassignments", "proposals without an answer",
 	"times without a quorum", "network partitions", "brokers paused", "disks replaced", "disks full",
+	"logins by SASL", "requests of guests allowed", "requests of guests denied", "TLS records changed on their way",
+	"answers with a throttle time",
 }
 
 // Tally is a count of everything.
@@ -218,5 +227,10 @@ var Scenarios = []Scenario{
 			Acked, Consumed, Commits, Trims, Transactions, Truncated, PowerLosses, Kills, CleanStops, Hiccups, Jumps,
 			Elected, Eligible, Unclean, Reassigned, Undecided, Leaderless, Partitioned, Paused, Emptied, Squeezed,
 		},
+	},
+	{
+		Name: "security",
+		Run:  func(seed uint64) (Result, error) { return RunBroker(Broker{Seed: seed, Secured: true}) },
+		Must: []Counter{Logins, Allowed, Denied, Tampered, Throttled, Acked, Consumed, Greedy, Cuts, HalfOpen, Stalls},
 	},
 }
