@@ -204,6 +204,9 @@ func (j *Journal) Make(stop bool) func() Made {
 // grow begins a file if one is needed and there may be more.
 func (j *Journal) grow() bool {
 	limit := max(j.o.Max, 2*j.want+4*int64(len(j.gather.mem)))
+	if j.cur != nil { // one from a start with other settings may be all that is allowed, and could never be left
+		limit = max(limit, j.cur.size+j.o.File)
+	}
 	short := len(j.free) == 0 && (j.cur == nil || j.now.Sub(j.cur.begun) < quickFill ||
 		j.cur.left() < j.cur.size/2)
 	if !short && j.want <= j.room() {
