@@ -73,6 +73,16 @@ func tune(cores int) {
 	}
 	raiseFiles()
 	calmMonitor()
+	emptyDumps()
+}
+
+// emptyDumps keeps the process's memory, with its keys and passwords, out of core dumps, unless one is asked for.
+// RLIMIT_CORE does not bind dumps that are piped to a program; PR_SET_DUMPABLE would take /proc/self/pagemap from a
+// broker that is not root.
+func emptyDumps() {
+	if os.Getenv("GOTRACEBACK") != "crash" {
+		_ = os.WriteFile("/proc/self/coredump_filter", []byte("0"), 0) // absent where the kernel writes no dumps
+	}
 }
 
 // calmMonitor lets the sleeps of the Go runtime's monitor (sysmon) end up to 5 ms late. After each pause of a
