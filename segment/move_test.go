@@ -400,9 +400,13 @@ func TestMovedCompacted(t *testing.T) {
 // moveOne moves a log, wherever it is, to the other of two cores.
 func moveOne(r *rig, tp protocol.TopicPartition) {
 	r.t.Helper()
-	l := r.log(tp)
+	moveTo(r, r.log(tp), 1-homeOf(r.log(tp)).core)
+}
+
+func moveTo(r *rig, l *Log, core int) {
+	r.t.Helper()
 	s := homeOf(l)
-	if !s.BeginMove(l, 1-s.core) {
+	if !s.BeginMove(l, core) {
 		r.t.Fatal("a move is refused")
 	}
 	for range 20_000 {
@@ -410,7 +414,7 @@ func moveOne(r *rig, tp protocol.TopicPartition) {
 		case MoveReady:
 			s.FreezeMove()
 		case MoveDone:
-			r.shards[1-s.core].Import(s.TakeMoved(), l.cfg)
+			r.shards[core].Import(s.TakeMoved(), l.cfg)
 			return
 		case MoveFailed:
 			s.CancelMove() // the disk is full

@@ -179,3 +179,36 @@ func TestRelocationWithoutRoom(t *testing.T) {
 	w.again(true)
 	w.leavesOnly(1)
 }
+
+// A compacted log changes its directory between rounds of the cleaner, and in the midst of them.
+func TestRelocationOfCompacted(t *testing.T) {
+	swaps, arrived := uint64(0), 0
+	for seed := range uint64(8) {
+		w := newCleanWorld(t, seed)
+		w.o.Also = []string{"/more"}
+		w.open()
+		for range 3 {
+			w.eager()
+			w.life(100)
+			l := w.log(w.keys[w.rng.IntN(len(w.keys))])
+			s, to := homeOf(l), otherRoot[l.root]
+			for s.Relocate(l, to); s.Relocated() == nil && l.leaves(); {
+				w.now.Mono = w.now.Mono.Add(10 * time.Millisecond)
+				w.life(1)
+			}
+			if l.leaves() { // else the disk is full
+				moveTo(w.rig, l, s.core)
+			}
+			acked := w.life(50)
+			w.crash(w.rng.IntN(2) == 0)
+			w.open()
+			if w.check(acked); w.log(l.TP).root == to {
+				arrived++
+			}
+		}
+		swaps += w.swaps
+	}
+	if swaps == 0 || arrived < 16 {
+		t.Fatalf("%d swaps, %d logs arrived", swaps, arrived)
+	}
+}

@@ -3,8 +3,10 @@
 package broker
 
 import (
+	"bufio"
 	"context"
 	"fmt"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -54,6 +56,11 @@ func TestQuotasMeasured(t *testing.T) {
 			}
 			return 1
 		}},
+		{"user", "request_percentage", 5, func(ctx context.Context, _ *Process, c *kgo.Client) int {
+			_, _ = (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+				{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "1"}}}).RequestWith(ctx, c)
+			return 0 // the broker tells
+		}},
 		{"ip", "connection_creation_rate", 100, func(_ context.Context, p *Process, _ *kgo.Client) int { return visit(p) }},
 	} {
 		t.Run(c.key, func(t *testing.T) {
@@ -65,7 +72,11 @@ func TestQuotasMeasured(t *testing.T) {
 					put(t.Context(), p, first)
 				}
 				setQuota(t, p, c.entity, c.key, c.rate)
-				share := usedBy50(t, p, c.use) / c.rate
+				used, busy := usedBy50(t, p, c.use)
+				if c.key == "request_percentage" {
+					used = 100 * busy
+				}
+				share := used / c.rate
 				if t.Logf("%.1f %% of the quota", 100*share); share < 0.9 || share > 1.1 {
 					t.Fail()
 				}
@@ -74,8 +85,9 @@ func TestQuotasMeasured(t *testing.T) {
 	}
 }
 
-// usedBy50 is what they use in a second, over ten seconds that begin when they have all had time to connect.
-func usedBy50(t *testing.T, p *Process, use func(context.Context, *Process, *kgo.Client) int) float64 {
+// usedBy50 is what they use in a second, and for how much of it cores are busy: over ten seconds that begin when they
+// have all had time to connect.
+func usedBy50(t *testing.T, p *Process, use func(context.Context, *Process, *kgo.Client) int) (rate, busy float64) {
 	var all sync.WaitGroup
 	var used atomic.Int64
 	from, ctx := time.Now().Add(2*time.Second), within(t, 12*time.Second)
@@ -89,6 +101,23 @@ func usedBy50(t *testing.T, p *Process, use func(context.Context, *Process, *kgo
 			}
 		})
 	}
-	all.Wait()
-	return float64(used.Load()) / 10
+	defer all.Wait()
+	time.Sleep(time.Until(from))
+	before := busySeconds(t, p)
+	<-ctx.Done()
+	return float64(used.Load()) / 10, (busySeconds(t, p) - before) / 10
+}
+
+func busySeconds(t *testing.T, p *Process) (sum float64) {
+	resp, err := http.Get("http://" + p.Admin + "/metrics")
+	must(t, err)
+	defer resp.Body.Close()
+	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
+		var labels string
+		var seconds float64
+		if n, _ := fmt.Sscanf(lines.Text(), "millrace_core_busy_seconds_total%s %g", &labels, &seconds); n == 2 {
+			sum += seconds
+		}
+	}
+	return sum
 }
