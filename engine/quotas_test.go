@@ -73,7 +73,7 @@ func TestQuotaRates(t *testing.T) {
 				return bytes
 			}}
 		}},
-		// Turns take no time here: a request and its answer cost the least, a microsecond.
+		// Turns take no time here: from its unmuting to its send a request weighs five, which is a microsecond.
 		{"time", "request_percentage", 0.04, 4000, func(*rig, int, protocol.TopicID) greedy {
 			return greedy{func() kmsg.Request { return kmsg.NewPtrDescribeClusterRequest() },
 				func(kmsg.Response) int { return 1 }}

@@ -126,6 +126,7 @@ func (s *Set) Received(d *netio.Completion) *Conn {
 		return nil
 	}
 	in := &cn.in
+	s.worked(cn, 0)
 	was := in.op
 	in.op = opNone
 	if cn.phase == phaseClosing {

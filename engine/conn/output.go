@@ -144,6 +144,7 @@ func (s *Set) Sent(d *netio.Completion) {
 		return
 	}
 	out, due := &cn.out, &cn.due
+	s.worked(cn, 0)
 	out.lending(d)
 	out.sending = out.sending && d.Freed
 	if !d.More { // else it shows when the memory is free

@@ -118,9 +118,7 @@ func (s *Set) done(cn *Conn, r *response, state responseState) {
 	s.copied -= int64(r.copied)
 	r.copied = 0
 	s.core.Stats.APIs[r.key].BytesOut += uint64(r.size)
-	if s.quotas.On() {
-		s.quotas.Work(&cn.throttle.account, r.size)
-	}
+	s.worked(cn, r.size)
 	s.answered = append(s.answered, timed{r.key, r.started})
 	cn.due.exclusive = max(cn.due.exclusive-1, 0)
 	if r.key == protocol.Fetch {

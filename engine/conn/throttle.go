@@ -70,6 +70,13 @@ func (s *Set) meter(cn *Conn, f *Frame, bytes int) {
 	s.mute(cn, quota.Produce, s.quotas.Take(account, quota.Produce, bytes))
 }
 
+// worked gives a connection its share of a turn in which it was answered, or an operation of it has ended.
+func (s *Set) worked(cn *Conn, bytes int) {
+	if s.quotas.On() {
+		s.quotas.Work(&cn.throttle.account, bytes)
+	}
+}
+
 // MeterAcked holds a Produce that wants an answer to the quota of time. As in Kafka, others are not.
 func (s *Set) MeterAcked(cn *Conn) {
 	if s.quotas.On() {
@@ -166,6 +173,7 @@ func (s *Set) muteUntil(cn *Conn, kind quota.Kind, until clock.Instant) {
 func (s *Set) unmute() {
 	for s.muted.Next() <= s.now {
 		cn := s.muted.Pop()
+		s.worked(cn, 0)
 		s.resume(cn, PauseBudget)
 		s.serveSoon(cn)
 	}

@@ -69,8 +69,7 @@ func (m *Meters) Take(a *Account, kind Kind, units int) clock.Instant {
 	return m.wait(x)
 }
 
-// Work gives a request or an answer of so many bytes its share of the turn's time, and is Wait for that of earlier
-// turns.
+// Work gives what is done with so many bytes its share of the turn's time, and is Wait for that of earlier turns.
 //
 //hot:noalloc
 func (m *Meters) Work(a *Account, bytes int) clock.Instant {

@@ -119,11 +119,11 @@ func (m *Meters) charge(x *meter, units int64) {
 // wait is how long a client of the meter has to.
 func (m *Meters) wait(x *meter) clock.Instant { return min(max(x.paid-m.now, 0), bounds[x.kind].wait) }
 
-// No clock is read in a turn, so its time is divided by weights: a request or an answer weighs one, and one more
-// for each weightBytes. A weight costs weightLeast even where no time passes, as in a simulation.
+// No clock is read in a turn, so its time is divided by weights: what happens to a connection weighs one, and one
+// more for each weightBytes. A weight costs weightLeast even where no time passes, as in a simulation.
 const (
 	weightBytes = 16 << 10
-	weightLeast = int64(500 * time.Nanosecond)
+	weightLeast = int64(200 * time.Nanosecond)
 )
 
 // Begin starts a turn in which so many things have happened. The turn before ended at an instant, and its time is

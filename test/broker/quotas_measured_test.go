@@ -57,8 +57,7 @@ func TestQuotasMeasured(t *testing.T) {
 			return 1
 		}},
 		{"user", "request_percentage", 5, func(ctx context.Context, _ *Process, c *kgo.Client) int {
-			_, _ = (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-				{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "1"}}}).RequestWith(ctx, c)
+			_, _ = kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, c)
 			return 0 // the broker tells
 		}},
 		{"ip", "connection_creation_rate", 100, func(_ context.Context, p *Process, _ *kgo.Client) int { return visit(p) }},
