@@ -221,6 +221,7 @@ type relocationResult struct {
 	moveResult
 	uncopied error // nothing has changed
 	switched bool
+	remains  []string // to be deleted
 }
 
 // writeRelocation starts that job: sync makes the original durable, commit its record.
@@ -241,7 +242,7 @@ func (s *Shard) writeRelocation(sync func() error, commit func() moveResult) {
 		if err != nil && !r.copy.Owners.IsDropped(r.copy.Of.Topic) {
 			return relocationResult{moveResult: moveResult{err: err}}
 		}
-		return relocationResult{switched: err == nil}
+		return relocationResult{switched: err == nil, remains: r.copy.Remains()}
 	})
 }
 
@@ -257,7 +258,7 @@ func (s *Shard) relocationWritten(res relocationResult) {
 		return
 	}
 	s.reloc.now = nil
-	s.rm.Add(r.copy.Remains()...)
+	s.rm.Add(res.remains...)
 	switch c := &r.copy; {
 	case res.switched && l.dropped: // its files were looked for in the old place
 		s.job(jobRemove, nil, func() any {

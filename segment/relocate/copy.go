@@ -45,8 +45,8 @@ func (c *Copy) named(ending string) string {
 // Future is where the copy grows: it is to be deleted if nothing comes of it.
 func (c *Copy) Future() string { return c.named(future) }
 
-// Past is where the original is after Switch: it is to be deleted then.
-func (c *Copy) Past() string { return partdir.DeletedPath(c.From, c.Tag) }
+// past is where the original is after Switch.
+func (c *Copy) past() string { return partdir.DeletedPath(c.From, c.Tag) }
 
 // Add copies a piece, durably but for the names of its files.
 func (c *Copy) Add(p Piece) error {
@@ -154,15 +154,15 @@ func (c *Copy) Switch() error {
 	if err := rename(c.Files, c.Future(), c.named(ready)); err != nil {
 		return err
 	}
-	err := c.Owners.In(c.Files, c.From, c.Of.Topic, false, func() error { return rename(c.Files, c.From, c.Past()) })
+	err := c.Owners.In(c.Files, c.From, c.Of.Topic, false, func() error { return rename(c.Files, c.From, c.past()) })
 	if err != nil {
 		return err
 	}
 	return c.Owners.MoveIn(c.Files, c.named(ready), c.To)
 }
 
-// Remains are what may be left of a Switch that met the deletion of its topic.
-func (c *Copy) Remains() []string { return []string{c.Future(), c.named(ready), c.Past()} }
+// Remains are to be deleted after Switch: the original, or the copy if its topic was deleted meanwhile.
+func (c *Copy) Remains() []string { return []string{c.Future(), c.named(ready), c.past()} }
 
 func rename(files vfs.FS, from, to string) error {
 	if err := files.Rename(from, to); err != nil {
