@@ -217,6 +217,7 @@ func (e *epoll) startAccept(op *Op) {
 		return
 	}
 	e.enqueue(e.hold(op), false) // the first edge comes at once if somebody is there
+	e.serveIn(op.Fd, 0)          // but not again for who came after an earlier accept had ended
 }
 
 func setNonblock(fd int32) unix.Errno {

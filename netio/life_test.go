@@ -47,6 +47,14 @@ func TestAccept(t *testing.T) {
 		h.submit(Op{Kind: OpCancel, Target: accept, Tag: cancel})
 		h.want(cancel, 0)
 		h.want(accept, -int32(unix.ECANCELED))
+
+		h.dial(addr) // who comes while nobody accepts does not wait for a later one
+		h.reap(0)
+		h.submit(Op{Kind: OpAccept, Fd: *lfd, Tag: accept})
+		late := h.wait(accept).Res
+		if h.owns(&late); late < 0 {
+			t.Fatalf("accept: %v", errName(late))
+		}
 	})
 }
 
