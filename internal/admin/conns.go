@@ -11,8 +11,8 @@ import (
 // memory, which clients of the broker need, too.
 const maxConns = 64
 
-// conns counts the server's connections. One too many takes the place of one that is between
-// requests; if there is none, it goes itself. Those that never ask end by the time-outs.
+// conns counts the server's connections. One too many takes the place of one that is before or between
+// requests; if there is none, it goes itself.
 type conns struct {
 	mu   sync.Mutex
 	open int
@@ -27,6 +27,7 @@ func (c *conns) changed(conn net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
 		c.open++
+		defer func(newcomer net.Conn) { c.idle[newcomer] = true }(conn)
 		if c.open <= maxConns {
 			return
 		}

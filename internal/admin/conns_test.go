@@ -24,7 +24,7 @@ func TestManyConnections(t *testing.T) {
 		}
 		defer conn.Close()
 		text := "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n"
-		if i%2 == 0 && i < maxConns {
+		if i%2 == 0 {
 			text = text[:20]
 		}
 		_, _ = conn.Write([]byte(text))

@@ -13,6 +13,9 @@ import (
 func guard(g *access.Gate, api, console http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
+		if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 { // only a handshake notices that it was revoked
+			w.Header().Set("Connection", "close")
+		}
 		path, need := r.URL.Path, access.Admin
 		switch {
 		case path == "/healthz" || path == "/readyz" || path == "/v1/status/ready":

@@ -30,7 +30,7 @@ func totalsOf(at time.Time, cores []status.Core) *totals {
 	for i := range cores {
 		c := &cores[i]
 		t.messagesIn += c.MessagesIn
-		t.messagesOut += uint64(c.MessagesOut)
+		t.messagesOut += uint64(c.MessagesOut) + c.Shares.Delivered
 		t.bytesIn += c.BytesIn
 		t.bytesOut += c.BytesOut
 		t.written += c.BytesIn + c.Replicas.BytesIn
@@ -71,6 +71,7 @@ type Observer struct {
 	history []status.Point
 	disk    []diskMark
 	census  *Census
+	expires time.Time
 	counted map[string]topic // at the census
 	last    *status.Overview
 }
@@ -89,8 +90,7 @@ type Census struct {
 	Groups    []status.GroupLag  // the worst first
 	OpenSince int64              // status.Transactions.OpenSince
 	TLS       []status.TLS
-
-	lasts time.Duration
+	Over      time.Duration // since the last one: what the rates of topics are means of
 }
 
 // count reads the cores. It is done under the lock, so that totals are in the order of their counters.
@@ -124,9 +124,6 @@ func (o *Observer) mark() ([]status.Core, error) {
 	if o.free != nil {
 		o.disk = append(o.disk[max(0, len(o.disk)-growthOver):], diskMark{now.at, o.free(), now.written})
 	}
-	if o.census != nil && now.at.Sub(o.census.At) > time.Minute+o.census.lasts {
-		o.census, o.counted, o.last = nil, nil, nil
-	}
 	return cores, nil
 }
 
@@ -140,16 +137,23 @@ func growth(marks []diskMark) float64 {
 	return min(rate(uint64(a.free), uint64(b.free), b.at.Sub(a.at)), rate(b.written, a.written, b.at.Sub(a.at)))
 }
 
-// Census is taken anew after a second, and a millisecond for every partition and offset: so its share of a processor
-// is the same on a broker of any size.
+// Census is taken anew after a second, and a millisecond for every partition and offset up to half a minute, so that
+// a large broker does not pay more for it.
 func (o *Observer) Census() (*Census, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.takeCensus()
 }
 
+// Expire has the next census taken anew, for somebody who has changed something.
+func (o *Observer) Expire() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.expires = time.Time{}
+}
+
 func (o *Observer) takeCensus() (*Census, error) {
-	if o.census != nil && time.Since(o.census.At) < o.census.lasts {
+	if time.Now().Before(o.expires) {
 		return o.census, nil
 	}
 	s, err := o.src.Snapshot()
@@ -157,14 +161,14 @@ func (o *Observer) takeCensus() (*Census, error) {
 		return nil, err
 	}
 	c := &Census{At: time.Now(), Broker: s.Broker, TLS: s.TLS, OpenSince: s.Transactions.OpenSince}
+	if c.Over = c.At.Sub(s.Broker.Started); o.census != nil {
+		c.Over = c.At.Sub(o.census.At)
+	}
 	size, counted := len(s.Partitions), make(map[string]topic)
 	for _, t := range topicTotals(s.Partitions) {
-		load := status.TopicLoad{Name: t.name, Bytes: t.bytes}
-		if old := o.counted[t.name]; o.census != nil {
-			over := c.At.Sub(o.census.At)
-			load.MessagesIn = rate(t.messagesIn, old.messagesIn, over)
-			load.BytesIn, load.BytesOut = rate(t.bytesIn, old.bytesIn, over), rate(t.bytesOut, old.bytesOut, over)
-		}
+		load, old := status.TopicLoad{Name: t.name, Bytes: t.bytes}, o.counted[t.name]
+		load.MessagesIn = rate(t.messagesIn, old.messagesIn, c.Over)
+		load.BytesIn, load.BytesOut = rate(t.bytesIn, old.bytesIn, c.Over), rate(t.bytesOut, old.bytesOut, c.Over)
 		c.Topics, counted[t.name] = append(c.Topics, load), t
 	}
 	for _, g := range s.Groups {
@@ -179,8 +183,8 @@ func (o *Observer) takeCensus() (*Census, error) {
 	slices.SortStableFunc(c.Topics, func(a, b status.TopicLoad) int {
 		return cmp.Or(cmp.Compare(b.BytesIn+b.BytesOut, a.BytesIn+a.BytesOut), cmp.Compare(b.Bytes, a.Bytes))
 	})
-	if c.lasts = time.Second; o.census != nil { // the first has no rates
-		c.lasts += time.Duration(size) * time.Millisecond
+	if o.expires = c.At.Add(time.Second); o.census != nil && c.Over < time.Minute { // else its rates are old
+		o.expires = o.expires.Add(min(time.Duration(size)*time.Millisecond, 30*time.Second))
 	}
 	o.census, o.counted = c, counted
 	return c, nil

@@ -145,6 +145,7 @@ func (c *Console) act(w http.ResponseWriter, r *http.Request) {
 		end, failed = event{End: "failed", Text: visible(err.Error())}, errors.New("failed")
 	}
 	if values["dry"] == "" {
+		c.Observer.Expire()
 		c.Gate.Record(r, v.query.Get("name"), failed)
 	}
 	out.tell(end)

@@ -17,22 +17,45 @@ func (v *visit) brokerTabs() {
 func brokers(v *visit) {
 	v.brokerTabs()
 	v.offer("", "balance", "drain", "cancel-moves")
-	var rows, quorum [][]cell
+	var layout struct {
+		Brokers []struct {
+			ID                int32
+			Rack              string
+			Fenced            bool
+			Leaders, Replicas int
+			InSync            int `json:"in_sync"`
+			Bytes             int64
+		}
+		Quorum []struct {
+			ID   int32
+			Role string
+		}
+	}
+	v.load(&layout, "cluster", "status")
+	roles := make(map[int32]string)
+	for _, q := range layout.Quorum {
+		roles[q.ID] = q.Role
+	}
+	var rows, running [][]cell
+	for _, b := range layout.Brokers {
+		state := cell{Text: "active", Class: "good"}
+		if b.Fenced {
+			state = cell{Text: "fenced", Class: "bad"}
+		}
+		rows = append(rows, []cell{{Text: fmt.Sprint("Broker ", b.ID), To: fmt.Sprint("/?node=", b.ID)}, state,
+			text(roles[b.ID]), text(b.Rack), figure(grouped(b.Leaders)), figure(grouped(b.Replicas)),
+			figure(grouped(b.InSync)), figure(size(b.Bytes))})
+	}
+	v.table("Members", "", rows, "Broker", "State", "Role in raft", "Rack", "Leads", "Replicas", "In sync", "Size")
 	for _, c := range askAll[*admin.Census](v, "census") {
 		b, k := &c.Broker, &c.Broker.Cluster
-		rows = append(rows, []cell{
-			{Text: fmt.Sprint("Broker ", b.NodeID), To: fmt.Sprint("/?node=", b.NodeID)},
-			{Text: strings.Join(b.Listeners, " "), Class: "code"}, text(b.Version), figure(grouped(k.Leads)),
-			figure(grouped(k.Lacking)), figure(size(b.DiskFree)), figure(lasting(c.At.Sub(b.Started).Seconds()))})
-		quorum = append(quorum, []cell{text(b.NodeID), figure(k.Leader), figure(k.Term), figure(k.Last),
-			figure(k.Committed)})
+		running = append(running, []cell{text(b.NodeID), {Text: strings.Join(b.Listeners, " "), Class: "code"},
+			text(b.Version), figure(lasting(c.At.Sub(b.Started).Seconds())), figure(size(b.DiskFree)),
+			figure(k.Leader), figure(k.Term), figure(k.Last), figure(k.Committed)})
 	}
-	v.table("Running", "", rows, "Broker", "Listeners", "Version", "Leads", "Under-replicated", "Disk free", "Up")
-	v.show("Roles in the metadata quorum", "", "cluster", "voters")
-	v.Blocks[len(v.Blocks)-1].Half = true
-	v.table("Raft, as each sees it", "", quorum, "Broker", "Leader", "Term", "Last", "Committed").Half = true
+	v.table("As each sees itself", "", running,
+		"Broker", "Listeners", "Version", "Up", "Disk free", "Raft leader", "Term", "Last entry", "Committed")
 	v.show("Moves between brokers", "No partition is moving.", "cluster", "moves")
-	v.Commands = append(v.Commands, "millrace cluster status")
 }
 
 func cores(v *visit) {

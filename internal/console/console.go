@@ -203,13 +203,14 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, to route) {
 // stream sends the page again and again, for as long as its credential holds.
 func (v *visit) stream(w http.ResponseWriter, to route) {
 	w.Header().Set("Content-Type", "text/event-stream")
+	began, certified := time.Now(), v.r.TLS != nil && len(v.r.TLS.PeerCertificates) > 0
 	for err := http.NewResponseController(w).Flush(); err == nil; {
 		select {
 		case <-v.r.Context().Done():
 			return
 		case <-time.After(tick):
 		}
-		if v.c.Gate.Who(v.r) != v.Caller {
+		if v.c.Gate.Who(v.r) != v.Caller || certified && time.Since(began) > 5*time.Minute { // it may be revoked
 			return
 		}
 		v.build(to)

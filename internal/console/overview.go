@@ -35,7 +35,7 @@ func overview(v *visit) {
 		lagging = append(lagging, slices.Delete(groupRow(g), 1, 3))
 	}
 	v.table("Groups furthest behind", "No group lags.", lagging, "Group", "Members", "Lag", "Behind").Half = true
-	for _, t := range o.Busiest {
+	for _, t := range o.Busiest[:min(len(o.Busiest), max(len(lagging), 5))] {
 		busiest = append(busiest, []cell{v.topicCell(t.Name), figure(byteRate(t.BytesIn)),
 			figure(byteRate(t.BytesOut)), figure(size(t.Bytes))})
 	}

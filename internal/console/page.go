@@ -156,9 +156,10 @@ func (v *visit) cli(input string, out io.Writer, show func(any, []cli.Shown)) *c
 
 // load runs a command, and decodes what it would print with --json.
 func (v *visit) load(into any, args ...string) bool {
-	var b []byte
-	return v.command(args, func(value any, _ []cli.Shown) { b, _ = json.Marshal(value) }) &&
-		!v.failed(json.Unmarshal(b, into))
+	return v.command(args, func(value any, _ []cli.Shown) { // also of one that fails in part
+		b, _ := json.Marshal(value)
+		v.failed(json.Unmarshal(b, into))
+	})
 }
 
 // show runs a command, and adds its tables.

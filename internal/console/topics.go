@@ -38,6 +38,7 @@ func topics(v *visit) {
 	}
 	loads := make(map[string]status.TopicLoad)
 	for _, c := range askAll[*admin.Census](v, "census") {
+		v.Lead = "In and out are means over the last " + lasting(c.Over.Seconds()) + "."
 		for _, t := range c.Topics {
 			l := loads[t.Name]
 			l.Bytes, l.BytesIn, l.BytesOut = l.Bytes+t.Bytes, l.BytesIn+t.BytesIn, l.BytesOut+t.BytesOut
@@ -144,11 +145,11 @@ func (v *visit) configs(kind, name string, define func(string) *configdef.Def) {
 		row, rank := []cell{text(c.Name), {Text: clip(c.Value, 500), Class: "code"},
 			text(heading(strings.TrimSuffix(c.Source, "_CONFIG"))), text("dynamic")}, 1
 		if c.ReadOnly {
-			row[3] = text("at a restart")
+			row[3] = cell{Text: "at a restart", Class: "tight"}
 		}
 		if d := define(c.Name); d != nil {
 			if row[0].Note = d.Doc(); !d.Acts() {
-				row[3], rank = text("no effect here"), 2
+				row[3], rank = cell{Text: "no effect here", Class: "tight"}, 2
 			}
 		}
 		if c.Source != "DEFAULT_CONFIG" {

@@ -109,6 +109,7 @@ func TestBrowserOnACluster(t *testing.T) {
 	c.Nodes[2].Kill()
 	eventually(t, "an alarm", func() bool { return strings.Contains(v.want(200, "GET /"), "down or cut off: 1") })
 	v.want(200, "GET /topic?name=orders", "under-replicated")
+	v.want(200, "GET /brokers", "fenced")
 }
 
 // TestCost compares a broker whose overview is open with the same one unwatched, in turns. It wants a quiet machine.
