@@ -46,6 +46,13 @@ func (b *Broker) Nodes() (ids []protocol.NodeID) {
 	return ids
 }
 
+// Lags fills in how far offsets are behind, where this broker has a replica.
+func (b *Broker) Lags(offsets []status.GroupOffset) error {
+	parts, err := ask(b, (*Core).partitionFigures, func(*[]status.Partition) {})
+	b.fillLag(&status.Snapshot{Partitions: slices.Concat(parts...), Groups: []status.Group{{Offsets: offsets}}})
+	return err
+}
+
 // Samples are recent produce and fetch requests. Cores take them for ten seconds after each call.
 func (b *Broker) Samples() ([]status.Sample, error) {
 	all, err := ask(b, func(c *Core) []status.Sample {

@@ -75,14 +75,15 @@ func (b *Broker) Snapshot() (*status.Snapshot, error) {
 	s := &status.Snapshot{Broker: b.figures()}
 	for i := range answers {
 		s.Cores = append(s.Cores, answers[i].core)
-		s.Partitions = append(s.Partitions, answers[i].parts...)
+		if len(s.Partitions) == 0 {
+			s.Partitions = answers[i].parts
+		} else {
+			s.Partitions = append(s.Partitions, answers[i].parts...)
+		}
 		s.Groups = append(s.Groups, answers[i].groups...)
 		s.Transactions.Add(&answers[i].txns)
 	}
 	slices.SortFunc(s.Cores, func(a, b status.Core) int { return a.Index - b.Index })
-	slices.SortFunc(s.Partitions, func(a, b status.Partition) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
 	slices.SortFunc(s.Groups, func(a, b status.Group) int { return cmp.Compare(a.Name, b.Name) })
 	for i := range s.Groups {
 		g := &s.Groups[i]
@@ -97,9 +98,9 @@ func (b *Broker) Snapshot() (*status.Snapshot, error) {
 	return s, nil
 }
 
-// Cores copies what the cores count.
-func (b *Broker) Cores() ([]status.Core, error) {
-	return ask(b, (*Core).figures, b.threadFigures)
+// Cores copies what the cores count, of the APIs below a key.
+func (b *Broker) Cores(apis int) ([]status.Core, error) {
+	return ask(b, func(c *Core) status.Core { return c.figuresOf(apis) }, b.threadFigures)
 }
 
 // threadFigures adds what the kernel and the ring know of a core. It runs on the core's thread, between
@@ -153,9 +154,11 @@ func (b *Broker) figures() status.Broker {
 }
 
 // figures is a copy of the core's counters, and what is true now.
-func (c *Core) figures() status.Core {
+func (c *Core) figures() status.Core { return c.figuresOf(len(c.stats.APIs)) }
+
+func (c *Core) figuresOf(apis int) status.Core {
 	s := c.stats
-	s.APIs = slices.Clone(s.APIs)
+	s.APIs = slices.Clone(s.APIs[:apis])
 	net := c.net.Figures()
 	s.Connections, s.PausedReads = net.Live, net.Waiting
 	s.Logins.Unauthenticated = net.Guests
@@ -225,25 +228,24 @@ func (c *Core) txnFigures() status.Transactions {
 	return t
 }
 
-// fillLag joins groups with partitions: lag in records up to the high watermark, and in
+func byName(a, b status.Partition) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
+// fillLag sorts the partitions, and joins groups with them: lag in records up to the high watermark, and in
 // seconds since the first record that was not read was appended. Each core is asked once.
 func (b *Broker) fillLag(s *status.Snapshot) {
-	type key struct {
-		topic string
-		part  int32
-	}
-	at := make(map[key]*status.Partition, len(s.Partitions))
-	for i := range s.Partitions {
-		at[key{s.Partitions[i].Topic, s.Partitions[i].Partition}] = &s.Partitions[i]
-	}
+	slices.SortFunc(s.Partitions, byName)
 	asks := make([][]lagAsk, len(b.cores))
 	for i := range s.Groups {
 		for j := range s.Groups[i].Offsets {
 			o := &s.Groups[i].Offsets[j]
-			p := at[key{o.Topic, o.Partition}]
-			if p == nil {
+			at, here := slices.BinarySearchFunc(s.Partitions, status.Partition{Topic: o.Topic, Partition: o.Partition},
+				byName)
+			if !here {
 				continue
 			}
+			p := &s.Partitions[at]
 			from := max(o.Committed, p.Start)
 			o.Lag = max(0, p.High-from-o.Settled)
 			o.LagTime = 0

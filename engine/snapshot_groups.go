@@ -52,6 +52,11 @@ func (c *Core) groupFigures() []status.Group {
 		}
 		byName[g.Group] = &groups[i]
 	}
+	counts := make(map[string]int, len(listed)) // lists that grow would leave twice their size as garbage
+	c.groups.rules.Each(func(group, _ string, _ int32, _, _ int64) { counts[group]++ })
+	for i := range groups {
+		groups[i].Offsets = slices.Grow(groups[i].Offsets, counts[groups[i].Name])
+	}
 	c.groups.rules.Each(func(group, topic string, partition int32, offset, _ int64) {
 		if g := byName[group]; g != nil {
 			g.Offsets = append(g.Offsets, status.GroupOffset{

@@ -154,6 +154,13 @@ func (b inside) Samples() ([]status.Sample, error) {
 	return b.broker.Load().Samples()
 }
 
+func (b inside) Lags(offsets []status.GroupOffset) error {
+	if err := b.runs(); err != nil {
+		return err
+	}
+	return b.broker.Load().Lags(offsets)
+}
+
 func (b inside) Nodes() []int32 {
 	if b.broker.Load() == nil {
 		return []int32{b.web.console.Node}

@@ -77,11 +77,11 @@ func (s *source) Snapshot() (*status.Snapshot, error) {
 }
 
 // Cores implements status.Source.
-func (s *source) Cores() ([]status.Core, error) {
+func (s *source) Cores(apis int) ([]status.Core, error) {
 	if err := s.runs(); err != nil {
 		return nil, err
 	}
-	return s.broker.Load().Cores()
+	return s.broker.Load().Cores(apis)
 }
 
 // Move implements admin.Mover.

@@ -35,7 +35,7 @@ func (f *fakeSource) Snapshot() (*status.Snapshot, error) {
 	return &f.snap, nil
 }
 
-func (f *fakeSource) Cores() ([]status.Core, error) { return f.snap.Cores, f.failed }
+func (f *fakeSource) Cores(int) ([]status.Core, error) { return f.snap.Cores, f.failed }
 
 func sample() *fakeSource {
 	f := new(fakeSource)

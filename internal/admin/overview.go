@@ -86,16 +86,17 @@ type diskMark struct {
 type Census struct {
 	At        time.Time
 	Broker    status.Broker
-	Topics    []status.TopicLoad // the busiest first
-	Groups    []status.GroupLag  // the worst first
-	OpenSince int64              // status.Transactions.OpenSince
+	Topics    []status.TopicLoad              // the busiest first
+	Groups    []status.GroupLag               // the worst first
+	Elsewhere map[string][]status.GroupOffset // by group: in partitions without a replica here
+	OpenSince int64                           // status.Transactions.OpenSince
 	TLS       []status.TLS
 	Over      time.Duration // since the last one: what the rates of topics are means of
 }
 
 // count reads the cores. It is done under the lock, so that totals are in the order of their counters.
-func (o *Observer) count() (cores []status.Core, now, then *totals, err error) {
-	if cores, err = o.src.Cores(); err != nil {
+func (o *Observer) count(apis int) (cores []status.Core, now, then *totals, err error) {
+	if cores, err = o.src.Cores(apis); err != nil {
 		return nil, nil, nil, err
 	}
 	now = totalsOf(time.Now(), cores)
@@ -115,7 +116,7 @@ func newObserver(o Options) *Observer {
 func (o *Observer) mark() ([]status.Core, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	cores, now, _, err := o.count()
+	cores, now, _, err := o.count(int(protocol.KeyCount))
 	if err != nil {
 		return nil, err
 	}
@@ -171,12 +172,15 @@ func (o *Observer) takeCensus() (*Census, error) {
 		load.BytesIn, load.BytesOut = rate(t.bytesIn, old.bytesIn, c.Over), rate(t.bytesOut, old.bytesOut, c.Over)
 		c.Topics, counted[t.name] = append(c.Topics, load), t
 	}
+	c.Elsewhere = make(map[string][]status.GroupOffset)
 	for _, g := range s.Groups {
 		lag := status.GroupLag{Name: g.Name, Type: g.Type, State: g.State, Members: g.Members}
 		for _, at := range g.Offsets {
-			lag.Lag += max(at.Lag, 0)
-			lag.LagSeconds, lag.Partial = max(lag.LagSeconds, at.Age), lag.Partial || at.Lag < 0
+			if lag.Add(at); at.Lag < 0 && g.Type != "share" {
+				c.Elsewhere[g.Name] = append(c.Elsewhere[g.Name], at)
+			}
 		}
+		lag.Partial = lag.Partial || g.Type == "share" && s.Broker.Brokers > 1 // its states are on any broker
 		c.Groups, size = append(c.Groups, lag), size+len(g.Offsets)
 	}
 	slices.SortStableFunc(c.Groups, status.WorstFirst)
@@ -201,7 +205,7 @@ func (o *Observer) Overview() (*status.Overview, error) {
 	if err != nil {
 		return nil, err
 	}
-	cores, now, then, err := o.count()
+	cores, now, then, err := o.count(int(protocol.Fetch) + 1)
 	if err != nil {
 		return nil, err
 	}

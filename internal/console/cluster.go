@@ -62,7 +62,7 @@ func cores(v *visit) {
 	v.brokerTabs()
 	v.search("Search")
 	v.offer("", "move")
-	if o, err := ask[*status.Overview](v, v.c.Node, "overview", ""); !v.failed(err) {
+	if o, err := ask[*status.Overview](v, v.c.Node, question{What: "overview"}); !v.failed(err) {
 		b := v.add(&block{Bare: true})
 		for _, c := range o.Cores {
 			b.Tiles = append(b.Tiles, tile{Label: fmt.Sprint("Partitions of core ", c.Core),

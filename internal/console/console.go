@@ -28,6 +28,8 @@ type Broker interface {
 	Connect(principal, host string) (net.Conn, error)
 	// Samples are recent requests. Asking keeps the sampling going for some seconds.
 	Samples() ([]status.Sample, error)
+	// Lags fills in how far offsets are behind, where it has a replica.
+	Lags(offsets []status.GroupOffset) error
 	// Nodes are this broker and those that are not fenced.
 	Nodes() []int32
 	// DialConsole connects to Console.ServePeer of another broker.
@@ -64,7 +66,10 @@ const (
 var files embed.FS
 
 var templates = sync.OnceValue(func() *template.Template {
-	return template.Must(template.New("").Funcs(template.FuncMap{"visible": visible}).ParseFS(files, "templates/*"))
+	start := time.Now().Unix() // browsers keep assets until the broker starts anew
+	funcs := template.FuncMap{"visible": visible,
+		"asset": func(name string) string { return fmt.Sprint("/assets/", name, "?", start) }}
+	return template.Must(template.New("").Funcs(funcs).ParseFS(files, "templates/*"))
 })
 
 // route is a page.
@@ -114,7 +119,10 @@ func New(o Options) *Console {
 		}
 		c.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { c.serve(w, r, to) })
 	}
-	c.mux.Handle("GET /assets/{file}", http.FileServerFS(files))
+	c.mux.HandleFunc("GET /assets/{file}", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Cache-Control", "max-age=86400, immutable")
+		http.FileServerFS(files).ServeHTTP(w, r)
+	})
 	c.mux.HandleFunc("GET /topic/download", c.download)
 	c.mux.HandleFunc("POST /do/{action}", c.act)
 	return c
@@ -161,6 +169,7 @@ type visit struct {
 	// What a stream keeps from one event to the next.
 	scan    *browse.Scan
 	worst   []status.GroupLag
+	alarms  []status.Alarm // of other brokers
 	worstAt time.Time
 }
 

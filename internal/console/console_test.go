@@ -3,6 +3,7 @@ package console
 import (
 	"bytes"
 	"log/slog"
+	"reflect"
 	"testing"
 
 	"millrace/internal/admin/access"
@@ -48,7 +49,7 @@ func FuzzFrames(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var q, again question
 		var out bytes.Buffer
-		if readFrame(bytes.NewReader(b), &q) == nil && (writeFrame(&out, q) != nil || readFrame(&out, &again) != nil || q != again) {
+		if readFrame(bytes.NewReader(b), &q) == nil && (writeFrame(&out, q) != nil || readFrame(&out, &again) != nil || !reflect.DeepEqual(q, again)) {
 			t.Error(q, again)
 		}
 	})

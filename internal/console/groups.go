@@ -11,9 +11,41 @@ import (
 	"millrace/internal/cli"
 )
 
+// complete asks broker after broker for the lags that are not known. Where none answers they stay so.
+func (v *visit) complete(offsets []status.GroupOffset) {
+	for _, node := range v.c.Broker.Nodes() {
+		var places []int
+		q := question{What: "lags"}
+		for i, o := range offsets {
+			if o.Lag < 0 {
+				places, q.Offsets = append(places, i), append(q.Offsets, o)
+			}
+		}
+		if places == nil {
+			return
+		}
+		if got, _ := ask[[]status.GroupOffset](v, node, q); len(got) == len(places) {
+			for i, at := range places {
+				offsets[at] = got[i]
+			}
+		}
+	}
+}
+
 func (v *visit) allGroups() (all []status.GroupLag) {
+	var offsets []status.GroupOffset
+	var owners []int
 	for _, c := range askAll[*admin.Census](v, "census") {
-		all = append(all, c.Groups...)
+		for _, g := range c.Groups {
+			for _, o := range c.Elsewhere[g.Name] {
+				offsets, owners, g.Partial = append(offsets, o), append(owners, len(all)), false
+			}
+			all = append(all, g)
+		}
+	}
+	v.complete(offsets)
+	for i, o := range offsets {
+		all[owners[i]].Add(o)
 	}
 	slices.SortStableFunc(all, status.WorstFirst)
 	return all
@@ -58,6 +90,25 @@ type position struct {
 	Client      string `json:"client_id"`
 }
 
+// completeState gives a coordinator's account the lags of all partitions, of which it knows only those on its broker.
+func (v *visit) completeState(s *status.GroupState, all []position) {
+	all = slices.DeleteFunc(slices.Clone(all), func(p position) bool { return p.Current == nil })
+	s.Offsets, s.Behind = nil, nil
+	for _, p := range all {
+		s.Offsets = append(s.Offsets,
+			status.GroupOffset{Topic: p.Topic, Partition: p.Partition, Committed: *p.Current, Lag: -1})
+	}
+	v.complete(s.Offsets)
+	most := int64(0)
+	for i, p := range all {
+		if s.Offsets[i].Lag = p.Lag; p.Lag > most {
+			if most, s.Behind = p.Lag, nil; p.Member != "" {
+				s.Behind = []status.GroupMember{{ID: p.Member, Client: p.Client, Host: p.Host}}
+			}
+		}
+	}
+}
+
 func group(v *visit) {
 	var described []struct {
 		Coordinator     int32
@@ -74,11 +125,12 @@ func group(v *visit) {
 	v.add(&block{Bare: true, Tiles: []tile{{Label: "State", Value: g.State},
 		{Label: "Members", Value: grouped(g.Members), Note: g.Balancer}, {Label: "Lag", Value: grouped(g.Lag)},
 		{Label: "Coordinator", Value: fmt.Sprint("Broker ", g.Coordinator)}}})
-	if s, err := ask[*status.GroupState](v, g.Coordinator, "explain", name); !v.failed(err) {
+	if s, err := ask[*status.GroupState](v, g.Coordinator, question{What: "explain", Name: name}); !v.failed(err) {
 		v.Commands = append(v.Commands, shell([]string{"group", "explain", "--", name}))
+		v.completeState(s, g.Offsets)
 		v.add(&block{Title: "What is going on", Text: cli.Explained(v.Title, s)})
 		for _, o := range s.Offsets {
-			if o.Lag >= 0 {
+			if o.Lag == 0 || o.Age > 0 {
 				ages[fmt.Sprint(o.Topic, "/", o.Partition)] = lasting(o.Age)
 			}
 		}

@@ -57,7 +57,7 @@ func logs(v *visit) {
 	if v.load(&level, "config", "describe", "broker-logger", fmt.Sprint(v.Node), "root") && len(level) > 0 {
 		v.Lead = fmt.Sprintf("The last %d lines, the newest first. The level is %s.", linesKept, level[0].Value)
 	}
-	lines, err := ask[[]string](v, v.Node, "log", v.query.Get("show"))
+	lines, err := ask[[]string](v, v.Node, question{What: "log", Name: v.query.Get("show")})
 	if v.failed(err) {
 		return
 	}

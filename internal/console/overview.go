@@ -13,23 +13,23 @@ import (
 func overview(v *visit) {
 	v.Live, v.Commands = true, []string{"millrace top"}
 	v.nodeTabs()
-	o, err := ask[*status.Overview](v, v.Node, "overview", "")
+	o, err := ask[*status.Overview](v, v.Node, question{What: "overview"})
 	if v.failed(err) {
 		return
 	}
 	v.Lead = fmt.Sprintf("Broker %d of cluster %s · %s · %s", o.NodeID, o.ClusterID, o.Version, o.IO)
-	state := v.add(&block{Bare: true, Alarms: o.Alarms, Tiles: tiles(o)})
-	if len(o.Alarms) == 0 {
+	if o.Brokers <= 1 {
+		v.worst = o.Groups
+	} else if time.Since(v.worstAt) > 10*tick {
+		v.worst, v.alarms, v.worstAt = status.Lagging(v.allGroups(), 10), v.otherAlarms(o), time.Now()
+	}
+	state := v.add(&block{Bare: true, Alarms: slices.Concat(o.Alarms, v.alarms), Tiles: tiles(o)})
+	if len(state.Alarms) == 0 {
 		state.Text = []string{"Nothing needs attention. Up for " + lasting(o.UptimeSeconds) + "."}
 	}
 	v.charts(append(slices.Clip(o.History), o.Now))
 	v.add(&block{Title: "Resources", Half: true, Bars: resources(o)})
 
-	if o.Brokers <= 1 {
-		v.worst = o.Groups
-	} else if time.Since(v.worstAt) > 5*tick {
-		v.worst, v.worstAt = status.Lagging(v.allGroups(), 10), time.Now()
-	}
 	var lagging, busiest, refused [][]cell
 	for _, g := range v.worst {
 		lagging = append(lagging, slices.Delete(groupRow(g), 1, 3))
@@ -47,6 +47,19 @@ func overview(v *visit) {
 	}
 	v.table("Refused batches", "None in the last hour.", refused,
 		"Client", "Address", "Topic", "Error", "Largest", "Times", "Last")
+}
+
+// otherAlarms are those that only other brokers have.
+func (v *visit) otherAlarms(own *status.Overview) (all []status.Alarm) {
+	for _, o := range askAll[*status.Overview](v, "overview") {
+		for _, a := range o.Alarms {
+			if o.NodeID != own.NodeID && !slices.Contains(own.Alarms, a) {
+				a.What = fmt.Sprintf("Broker %d: %s", o.NodeID, a.What)
+				all = append(all, a)
+			}
+		}
+	}
+	return all
 }
 
 func tiles(o *status.Overview) []tile {
@@ -132,7 +145,7 @@ func waterfall(v *visit) {
 	v.Live, v.Commands = true, []string{"millrace top  # the totals only"}
 	v.Lead = "Where requests spend their time. They are sampled only while this page is open."
 	v.nodeTabs()
-	all, err := ask[[]status.Sample](v, v.Node, "samples", "")
+	all, err := ask[[]status.Sample](v, v.Node, question{What: "samples"})
 	if v.failed(err) {
 		return
 	}

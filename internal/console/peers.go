@@ -14,12 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/internal/admin/access"
+	"millrace/internal/admin/status"
 )
 
 // question is for one broker's console. Between brokers it and its answer are JSON behind a 32-bit length; behind
 // the answer to "kafka" the connection speaks Kafka's protocol.
 type question struct {
 	What, Name string
+	Offsets    []status.GroupOffset
 	Caller     access.Caller
 }
 
@@ -63,6 +65,8 @@ func (c *Console) answer(q question) (any, error) {
 		return c.Observer.Census()
 	case q.What == "samples":
 		return c.Broker.Samples()
+	case q.What == "lags":
+		return q.Offsets, c.Broker.Lags(q.Offsets)
 	case q.What == "explain":
 		return c.Broker.Explain(q.Name)
 	case q.What == "kafka" && role >= access.Read: // I1
@@ -99,8 +103,9 @@ func (c *Console) ServePeer(peer net.Conn) {
 }
 
 // ask puts a question to this broker or to another.
-func ask[T any](v *visit, node int32, what, name string) (T, error) {
-	q, r := question{what, name, v.Caller}, reply[T]{}
+func ask[T any](v *visit, node int32, q question) (T, error) {
+	var r reply[T]
+	q.Caller = v.Caller
 	if node == v.c.Node {
 		value, err := v.c.answer(q)
 		r.Value, _ = value.(T)
@@ -129,7 +134,7 @@ func askAll[T any](v *visit, what string) (all []T) {
 	values, errs := make([]T, len(nodes)), make([]error, len(nodes))
 	var wait sync.WaitGroup
 	for i, node := range nodes {
-		wait.Go(func() { values[i], errs[i] = ask[T](v, node, what, "") })
+		wait.Go(func() { values[i], errs[i] = ask[T](v, node, question{What: what}) })
 	}
 	wait.Wait()
 	for i := range nodes {
@@ -152,7 +157,7 @@ func (v *visit) kafka() []kgo.Opt {
 			if _, err := fmt.Sscanf(to, address, &node); err != nil {
 				return nil, fmt.Errorf("console: %s is no broker", to)
 			}
-			return ask[net.Conn](v, node, "kafka", "")
+			return ask[net.Conn](v, node, question{What: "kafka"})
 		}),
 	}
 }

@@ -102,9 +102,12 @@ func TestBrowserOnACluster(t *testing.T) {
 	must(t, c.Start(t.Context()))
 	fill(t, c.Nodes[0].Addr, 2)
 	load(t, c.Nodes[0].Addr)
-	drive(t, "cluster", c.Nodes[0].Admin)
-
 	v := visitor{t: t, base: "http://" + c.Nodes[0].Admin}.token(adminToken)
+	for _, node := range []string{"1", "2", "3"} { // whoever has refused it
+		v.want(200, "GET /?node="+node, "too large for images")
+	}
+	v.want(200, "GET /groups?q=billing", "billing", "!≥") // its coordinator has two of its three partitions
+	drive(t, "cluster", c.Nodes[0].Admin)
 	v.want(200, "GET /topic/configs?name=orders&q=throttled", "throttled", "!Dynamic topic") // the cancelled drain has lifted its throttle
 	c.Nodes[2].Kill()
 	eventually(t, "an alarm", func() bool { return strings.Contains(v.want(200, "GET /"), "down or cut off: 1") })
@@ -129,12 +132,12 @@ func TestCost(t *testing.T) {
 		var from, to unix.Timespec
 		clock := int32(^b.Pid()<<3 | 2) // of that process's CPU time
 		must(t, unix.ClockGettime(clock, &from))
-		for range 60 {
+		for range 130 { // garbage is collected every two minutes at least
 			time.Sleep(time.Second)
 			resident = max(resident, b.Resident(t))
 		}
 		must(t, unix.ClockGettime(clock, &to))
-		return float64(to.Nano()-from.Nano()) / 60e7
+		return float64(to.Nano()-from.Nano()) / 130e7
 	}
 	time.Sleep(20 * time.Second) // for what the filling has left to do
 	idle := percent()

@@ -130,6 +130,11 @@ const (
 	Stages
 )
 
+// Add counts one of its partitions.
+func (g *GroupLag) Add(o GroupOffset) {
+	g.Lag, g.LagSeconds, g.Partial = g.Lag+max(o.Lag, 0), max(g.LagSeconds, o.Age), g.Partial || o.Lag < 0
+}
+
 // WorstFirst orders groups by their lag in seconds, then in records.
 func WorstFirst(a, b GroupLag) int {
 	return cmp.Or(cmp.Compare(b.LagSeconds, a.LagSeconds), cmp.Compare(b.Lag, a.Lag))

@@ -13,8 +13,8 @@ type Source interface {
 	Healthy() error
 	// Snapshot copies the figures of every core, partition and group.
 	Snapshot() (*Snapshot, error)
-	// Cores copies what the cores count, and costs little.
-	Cores() ([]Core, error)
+	// Cores copies what the cores count, of the APIs below a key, and costs little.
+	Cores(apis int) ([]Core, error)
 }
 
 // Snapshot is one broker at one moment.
