@@ -80,6 +80,9 @@ func (t *shareFetch) begin(c *Core, acks []shareAcks) {
 	t.bytes = c.net.FetchMax(t.rq.Conn(), t.bytes)
 	t.metered = t.records > 0 && t.bytes > 0 && !c.net.DeferFetch(t.rq.Conn(), t.bytes)
 	if !t.metered || len(t.turn) == 0 && t.deadline <= c.now.Mono {
+		for _, tp := range t.turn {
+			t.denied(c, tp)
+		}
 		t.read = true
 		t.finish(c)
 		return
