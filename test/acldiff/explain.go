@@ -7,7 +7,7 @@ func explain(step, kafka, ours string) string {
 	const denied = " Partitions=[{ErrorCode=TOPIC_AUTHORIZATION_FAILED"
 	has := strings.Contains
 	switch {
-	case has(step, "ReplicaID=5") && kafka == "[]" && ours == "[TOPIC_AUTHORIZATION_FAILED]":
+	case has(step, "ReplicaID=5") && kafka == "[]" && has(ours, "TOPIC_AUTHORIZATION_FAILED"):
 		return "replica-fetch"
 	case has(step, "CreateAcls") && has(kafka, "UNKNOWN_SERVER_ERROR") && has(ours, "UNKNOWN, ANY or MATCH"):
 		return "no-acl"

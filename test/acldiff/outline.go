@@ -19,18 +19,19 @@ var (
 	bulky   = []string{"Configs", "RecordBatches", "Records", "Members", "ActiveProducers", "Dirs", "ConfigResources"}
 	ignored = []string{"Version", "ThrottleMillis", "UnknownTags"}
 
-	denial = regexp.MustCompile(`[A-Z_]+_AUTHORIZATION_FAILED`)
+	denial  = regexp.MustCompile(`[A-Z_]+_AUTHORIZATION_FAILED`)
+	refusal = regexp.MustCompile(`[^{}]*_AUTHORIZATION_FAILED[^{}]*`) // with the fields around it
 	// Kafka's words about the cluster have a dump of its own objects.
 	dump = regexp.MustCompile(`(?s)^Request .* (is not authorized|needs \w+ permission)\.$`)
 )
 
 // outline is what authorization decides of an answer: every field of a refusal and of an answer about ACLs, and of
-// the rest names, codes, offsets and operations. A verdict is only which kinds of refusals it has.
+// the rest names, codes, offsets and operations. A verdict is its refusals alone.
 func outline(resp kmsg.Response, prefix string, verdict bool) string {
 	key := protocol.Key(resp.Key())
 	text := show(reflect.ValueOf(resp), prefix, key >= protocol.DescribeAcls && key <= protocol.DeleteAcls)
 	if verdict {
-		return fmt.Sprint(denial.FindAllString(text, -1))
+		return fmt.Sprint(refusal.FindAllString(text, -1))
 	}
 	return text
 }
