@@ -146,14 +146,14 @@ func TestCVE_2022_34917_LyingCountsAllocateNothing(t *testing.T) {
 
 func TestCVE_2026_111108_TooManyEntries(t *testing.T) {
 	// DescribeGroups v0: an array of strings, all empty.
-	many := binary.BigEndian.AppendUint32(nil, MaxEntries+1)
-	many = append(many, make([]byte, 2*(MaxEntries+1))...)
+	many := binary.BigEndian.AppendUint32(nil, MaxElements+1)
+	many = append(many, make([]byte, 2*(MaxElements+1))...)
 	if _, err := Elements(DescribeGroups, 0, many); !errors.Is(err, ErrTooMany) {
-		t.Errorf("%d elements: %v", MaxEntries+1, err)
+		t.Errorf("%d elements: %v", MaxElements+1, err)
 	}
-	binary.BigEndian.PutUint32(many, MaxEntries)
-	if n, err := Elements(DescribeGroups, 0, many); n != MaxEntries || err != nil {
-		t.Errorf("%d elements: %d, %v", MaxEntries, n, err)
+	binary.BigEndian.PutUint32(many, MaxElements)
+	if n, err := Elements(DescribeGroups, 0, many); n != MaxElements || err != nil {
+		t.Errorf("%d elements: %d, %v", MaxElements, n, err)
 	}
 }
 

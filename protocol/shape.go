@@ -21,11 +21,9 @@ var shapes = parseShapes(shapesText)
 // Limits of one request body, before anything is allocated for it.
 const (
 	// MaxElements is how many elements a body's arrays and tag buffers may have, all
-	// together. Kafka 4.4 allows as many in each array.
-	MaxElements = 1_000_000
-	// MaxEntries is how many of them may be more than a number. Each takes some hundred bytes of the heap until it is
-	// answered, and its sender as little as one.
-	MaxEntries = 200_000
+	// together. Kafka 4.4 allows a million in each array; but an element costs its sender one byte, and the broker up
+	// to a kilobyte of the heap and some microseconds of a core.
+	MaxElements = 100_000
 	// MaxTags is Kafka 4.4's limit for one tag buffer.
 	MaxTags = 10_000
 	// maxString is how long a string may be, also where its length is written as a number
@@ -82,7 +80,6 @@ type walker struct {
 	version  int16
 	flexible bool
 	elements int
-	entries  int
 	err      error
 }
 
@@ -197,7 +194,7 @@ func (w *walker) array(s *shape) {
 		return
 	}
 	w.elements += int(n)
-	if w.elements > MaxElements {
+	if w.elements > MaxElements && !mutant.AnyEntries {
 		w.fail(ErrTooMany)
 		return
 	}
@@ -205,9 +202,6 @@ func (w *walker) array(s *shape) {
 	if element.kind == kindFixed {
 		w.skip(n * int64(element.size))
 		return
-	}
-	if w.entries += int(n); w.entries > MaxEntries && !mutant.AnyEntries {
-		w.fail(ErrTooMany)
 	}
 	for ; n > 0 && w.err == nil; n-- {
 		w.value(element)
@@ -219,8 +213,7 @@ func (w *walker) array(s *shape) {
 func (w *walker) tags(fields []shape, known int) {
 	n := w.uvarint()
 	w.elements += int(n)
-	w.entries += int(n)
-	if n > MaxTags && !mutant.AnyTags || w.elements > MaxElements || n > 0 && w.entries > MaxEntries {
+	if n > MaxTags && !mutant.AnyTags || w.elements > MaxElements {
 		w.fail(ErrTooMany)
 	}
 	for ; n > 0 && w.err == nil; n-- {

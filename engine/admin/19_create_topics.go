@@ -59,7 +59,7 @@ func (k *Cluster) partitionsAsked(req *kmsg.CreateTopicsRequest) (n int) {
 		case t.NumPartitions == -1:
 			n += int(k.Defaults().Partitions)
 		default:
-			n += int(max(t.NumPartitions, 0))
+			n += int(max(t.NumPartitions, 1)) // judging a wrong one takes as long
 		}
 	}
 	return n

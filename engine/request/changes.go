@@ -48,7 +48,9 @@ func (rq *Request) tell(o outcome) {
 	args := append(o.about, "principal", rq.Principal, "client", Short(rq.ClientID), "address", rq.Host,
 		"api", rq.Key.String())
 	code := protocol.Code(o.code)
-	rq.Audit(o.event())
+	if c.Audit.Acts {
+		rq.Audit(o.event())
+	}
 	if code == protocol.None {
 		c.Log.Info(o.done, append(args, "result", "OK")...)
 		return

@@ -59,7 +59,8 @@ func (c *Core) Decode(f *conn.Frame) *Request {
 		return rq
 	}
 	var err error
-	if rq.Message, err = protocol.Decode(f.Key, f.Version, append([]byte(nil), f.Body...)); err != nil || repetitive(rq.Message) {
+	rq.Message, err = protocol.Decode(f.Key, f.Version, append([]byte(nil), f.Body...))
+	if err != nil || repetitive(rq.Message) {
 		c.Net.Malformed(f)
 		return nil
 	}

@@ -136,7 +136,8 @@ func (s *security) allows(p policy, user string, op acl.Operation, topic string)
 
 // judge holds a decision of the broker against the policies from one on.
 func (s *security) judge(from int, user string, op acl.Operation, topic string, allowed bool) {
-	right := slices.ContainsFunc(s.policies[from:], func(p policy) bool { return s.allows(p, user, op, topic) == allowed })
+	right := slices.ContainsFunc(s.policies[from:],
+		func(p policy) bool { return s.allows(p, user, op, topic) == allowed })
 	s.b.check(right, "%s, operation %v on %s: allowed is %v under %v", user, op, topic, allowed, s.policies[from:])
 	if allowed {
 		s.b.w.Tally[Allowed]++

