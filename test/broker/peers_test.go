@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/bench/brokers"
 	"millrace/bench/process"
@@ -133,6 +135,33 @@ func TestQuorumIsRecovered(t *testing.T) {
 	must(t, errors.Join(os.RemoveAll(c.Nodes[1].Data), os.RemoveAll(c.Nodes[2].Data)))
 	c.start()
 	check()
+}
+
+func TestDamagedLeaderLosesNothing(t *testing.T) {
+	c := planTrio(t).start()
+	check := c.written("-r 3")
+	must(t, c.Stop())
+	logs, _ := filepath.Glob(filepath.Join(c.Nodes[0].Data, "log/plain-*/*.log"))
+	for _, name := range logs {
+		b, err := os.ReadFile(name)
+		must(t, err)
+		b[len(b)/2] ^= 1
+		must(t, os.WriteFile(name, b, 0))
+	}
+	c.start()
+	leads := func() bool {
+		_ = c.Nodes[0].Prefer() // tried again
+		m, err := c.Nodes[0].Metadata()
+		return err == nil && !slices.ContainsFunc(m.Topics[0].Partitions,
+			func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader != p.Replicas[0] })
+	}
+	for range 2 { // the second time from what it has fetched anew
+		await(t, "the preferred leaders", leads)
+		check()
+	}
+	if said := c.Nodes[0].Log(); len(logs) != 4 || !strings.Contains(said, "damage") {
+		t.Errorf("%d logs were damaged, and the broker says:\n%s", len(logs), said)
+	}
 }
 
 func TestRollingRestartFailsNoRecord(t *testing.T) {
