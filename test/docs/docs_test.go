@@ -173,7 +173,8 @@ func (s *session) open() {
 		s.must(exec.Command("cp", "-r", filepath.Join(root, from), s.dir).CombinedOutput())
 	}
 	s.must(exec.Command("cp", "-r", "shims", filepath.Join(s.dir, "bin")).CombinedOutput())
-	p := broker.Start(s.t, "", "--set", "group.initial.rebalance.delay.ms=0")
+	p := broker.Start(s.t, "", "--set", "group.initial.rebalance.delay.ms=0", "--set", "super.users=User:ANONYMOUS",
+		"--set", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
 	path := filepath.Join(s.dir, "bin") + ":" + os.Getenv("PATH")
 	tree, err := filepath.Abs(root)
 	s.must(nil, err)

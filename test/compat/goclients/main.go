@@ -60,9 +60,16 @@ func main() {
 		}
 		return
 	}
+	if len(os.Args) == 3 && os.Args[1] == "security" && probers[os.Args[2]] != nil {
+		if err := runProbes(probers[os.Args[2]]); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
+	}
 	clients := map[string]client{"franz-go": franz{}, "sarama": saramaClient{}, "kafka-go": segment{}}
 	if len(os.Args) != 2 || clients[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: goclients franz-go|sarama|kafka-go|member|transform run|transform read")
+		fmt.Fprintln(os.Stderr, "usage: goclients [security] franz-go|sarama|kafka-go|member|transform run|read")
 		os.Exit(2)
 	}
 	c := clients[os.Args[1]]

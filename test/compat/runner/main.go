@@ -78,6 +78,12 @@ func realMain(ctx context.Context) error {
 		return err
 	}
 	start := time.Now()
+	if *bootstrap == "" && base.securityWanted() {
+		base.security(ctx, work, *against)
+	}
+	if *only != "" && !slices.ContainsFunc(base.only, func(name string) bool { return !securityPart(name) }) {
+		list = nil
+	}
 	for i, b := range list {
 		c := base
 		c.broker = b
@@ -158,7 +164,7 @@ func (c *campaign) install(ctx context.Context, oracle bool) error {
 		{[]string{"kcat"}, t.installKcat},
 		{[]string{"franz-go", "sarama", "kafka-go", "transactions", "members"}, t.installGo},
 	} {
-		if slices.ContainsFunc(step.clients, c.wanted) {
+		if slices.ContainsFunc(step.clients, c.wanted) || c.securityWanted() && step.clients[0] != "kcat" {
 			if err := step.install(ctx); err != nil {
 				return err
 			}
@@ -166,7 +172,7 @@ func (c *campaign) install(ctx context.Context, oracle bool) error {
 	}
 	streams, transactions := c.wanted("kafka-streams") || c.wanted("streams-crash"), c.wanted("transactions")
 	shares, members := c.wanted("java-share") || c.wanted("share-crash"), c.wanted("members")
-	java := c.wanted("java-client") || c.wanted("java-tools") || c.frameworksNamed()
+	java := c.wanted("java-client") || c.wanted("java-tools") || c.frameworksNamed() || c.securityWanted()
 	if oracle || java || streams || transactions || shares || members {
 		if err := t.installJava(ctx); err != nil {
 			return err
