@@ -200,6 +200,20 @@ func TestReauthenticationBehindRequestsInFlight(t *testing.T) {
 	}
 }
 
+func TestJavaGetsItsHandshakeApart(t *testing.T) {
+	r := newSASLRig(t)
+	fd, produce := r.alice(r.guest("10.0.0.1")), produceRequest("t", 0, records(1, "v"))
+	r.write(fd, append(pipeline(produce), formatter.AppendRequest(nil, handshake(sasl.Plain), 1<<31-8)...))
+	if r.answer(fd, produce); len(r.ends[fd].got) > 0 {
+		t.Fatal("both responses came at once")
+	}
+	r.pass(1)
+	r.answer(fd, handshake(sasl.Plain))
+	if resp := r.ask(fd, saslToken(asAlice)).(*kmsg.SASLAuthenticateResponse); resp.ErrorCode != 0 {
+		t.Errorf("%+v", resp)
+	}
+}
+
 func TestSessionsEnd(t *testing.T) {
 	r := newSASLRig(t)
 	asks, idle, late, parked := r.alice(r.guest("a")), r.alice(r.guest("a")), r.alice(r.guest("a")), r.guest("a")

@@ -66,14 +66,10 @@ func (b *backoff) fail(l *login, now clock.Instant) time.Duration {
 
 // failed audits a failure, and has then run when its delay is over.
 func (s *Server) failed(l *login, why string, then func()) (at clock.Instant) {
-	now, to := s.core.Now().Mono, l.to
-	at, l.later = now.Add(s.failures.fail(l, now)), then
+	now := s.core.Now().Mono
+	at = now.Add(s.failures.fail(l, now))
 	s.record(l, why)
-	s.core.After(at, func() {
-		if l := s.find(to); l != nil {
-			l.later()
-		}
-	})
+	s.delay(l, l.to, at, then)
 	return at
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"time"
 
@@ -158,7 +159,29 @@ func (s *Server) Handshake(f *conn.Frame) {
 	}
 	l.mechanism, l.exchange = chosen, exchange{raw: rq.Version == 0}
 	s.expect(l, s.firstStep(name))
+	if l.renewal() && f.Correlation >= javaCorrelations {
+		s.delay(l, f.To, now.Add(javaPause), func() { rq.Answer(resp) })
+		return
+	}
 	rq.Answer(resp)
+}
+
+// Java's client re-authenticates with requests in flight, under correlation ids that it keeps for SASL. If it reads
+// their responses and that of the handshake at once, the latter stays in its TLS buffer while it sleeps on the socket,
+// until its request timeout. So the handshake's response comes apart from the others.
+const (
+	javaCorrelations = math.MaxInt32 - 7
+	javaPause        = 100 * time.Millisecond
+)
+
+// delay has then run at an instant, unless the connection is over by then (I5).
+func (s *Server) delay(l *login, to conn.Ref, at clock.Instant, then func()) {
+	l.later = then
+	s.core.After(at, func() {
+		if l := s.find(to); l != nil {
+			l.later()
+		}
+	})
 }
 
 // Authenticate answers SaslAuthenticate, and the raw tokens that stand in its place.
