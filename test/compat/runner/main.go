@@ -42,7 +42,7 @@ func realMain(ctx context.Context) error {
 		keep = flag.Bool("keep", false, "keep data and logs")
 	)
 	flag.Parse()
-	limit := 20 * time.Minute
+	limit := 23 * time.Minute
 	if *against == "cluster" {
 		limit = 30 * time.Minute
 	}
