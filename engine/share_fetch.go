@@ -247,7 +247,7 @@ func shareEndpoint(e hot.Endpoint) kmsg.ShareFetchResponseNodeEndpoint {
 }
 
 func errorText(code protocol.Code) *string {
-	if code == protocol.None {
+	if code == protocol.None || code == protocol.TopicAuthorizationFailed { // Kafka has no words for that here
 		return nil
 	}
 	text := code.Message()
