@@ -10,6 +10,7 @@ import (
 	"millrace/internal/cli/doctor"
 	"millrace/internal/cli/dump"
 	"millrace/internal/cli/profiles"
+	"millrace/internal/cli/top"
 
 	"github.com/spf13/cobra"
 )
@@ -23,6 +24,6 @@ func root() *cobra.Command {
 	cmd.AddCommand(serveCommand(), dump.Command(), importCommand(), recoverCommand(), doctor.Command())
 	cmd.AddCommand(append(access.Commands(), profiles.Command())...)
 	cli.AddVersion(cmd)
-	cmd.AddCommand(cli.ManCommand())
+	cmd.AddCommand(top.Command(), cli.ManCommand())
 	return cmd
 }

@@ -111,7 +111,7 @@ func (a *App) AdminCall(ctx context.Context, method, path string, body, v any) e
 		return noAdmin(addr, "what listens there does not speak HTTP")
 	}
 	if err != nil {
-		return noAdmin(addr, printable(cmp.Or(a.profile.Refusal(err), why(err))))
+		return noAdmin(addr, Printable(cmp.Or(a.profile.Refusal(err), why(err))))
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, answerMax))

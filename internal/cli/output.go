@@ -26,13 +26,13 @@ func NewTable(title string, heads ...string) *Table { return &Table{title: title
 func (t *Table) Row(values ...any) {
 	cells := make([]string, len(values))
 	for i, v := range values {
-		cells[i] = printable(fmt.Sprint(v))
+		cells[i] = Printable(fmt.Sprint(v))
 	}
 	t.rows = append(t.rows, cells)
 }
 
-// printable keeps a broker's or another client's words from steering the terminal.
-func printable(s string) string {
+// Printable keeps a broker's or another client's words from steering the terminal.
+func Printable(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r == utf8.RuneError || !unicode.IsPrint(r) {
 			return '?'
@@ -118,7 +118,7 @@ func (s *Status) words() string {
 	if s.Message == "" {
 		return s.Status
 	}
-	return printable(strings.TrimSuffix(s.Message, ".")) + " (" + s.Status + ")"
+	return Printable(strings.TrimSuffix(s.Message, ".")) + " (" + s.Status + ")"
 }
 
 // Statuses shows what went well under a heading (in JSON everything), and fails with the rest.
@@ -130,7 +130,7 @@ func (a *App) Statuses(head string, rows []Status) error {
 			t.Row(r.Name, ok)
 			continue
 		}
-		failed = append(failed, fmt.Errorf("%s %s: %s", strings.ToLower(head), printable(r.Name), r.words()))
+		failed = append(failed, fmt.Errorf("%s %s: %s", strings.ToLower(head), Printable(r.Name), r.words()))
 	}
 	if rows == nil {
 		rows = []Status{}

@@ -180,8 +180,8 @@ func (a *App) describeTxns(ctx context.Context, ids []string) (rows []txnRow, fa
 		}
 		for _, t := range s.Resp.(*kmsg.DescribeTransactionsResponse).TransactionStates {
 			if t.ErrorCode == kerr.TransactionalIDNotFound.Code {
-				failed = append(failed, Failed("transactional id %s: %w", printable(t.TransactionalID), errNoSuchTxn))
-			} else if err := Refused("transactional id "+printable(t.TransactionalID), t.ErrorCode, nil); err != nil {
+				failed = append(failed, Failed("transactional id %s: %w", Printable(t.TransactionalID), errNoSuchTxn))
+			} else if err := Refused("transactional id "+Printable(t.TransactionalID), t.ErrorCode, nil); err != nil {
 				failed = append(failed, err)
 			} else {
 				rows = append(rows, txnRowOf(s.Meta.NodeID, &t))

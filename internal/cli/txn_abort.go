@@ -81,7 +81,7 @@ const fencePause = 50 * time.Millisecond
 // fence asks for a new epoch of the transactional id, as its next producer would: the open transaction is aborted,
 // and who had the epoch before is shut out.
 func (a *App) fence(ctx context.Context, r *txnRow) error {
-	name := "transactional id " + printable(r.ID)
+	name := "transactional id " + Printable(r.ID)
 	if !r.open() {
 		return Failed("%s has no open transaction: it is %s", name, r.State)
 	}
@@ -169,7 +169,7 @@ func (a *App) hangingAt(ctx context.Context, at place, start int64) (*openTxn, e
 		}
 		if o.txn != nil {
 			return nil, Failed("%s: the transaction does not hang, its coordinator has it. To abort it everywhere: "+
-				"millrace txn abort %s", name, printable(o.txn.ID))
+				"millrace txn abort %s", name, Printable(o.txn.ID))
 		}
 		return o, nil
 	}

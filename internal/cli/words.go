@@ -101,7 +101,7 @@ func diagnose(addr string) string {
 func unreachable(p *profile.Profile, err error) error {
 	brokers := p.Brokers
 	if words := p.Refusal(err); words != "" {
-		return Failed("the broker at %s: %s", strings.Join(brokers, ", "), printable(words))
+		return Failed("the broker at %s: %s", strings.Join(brokers, ", "), Printable(words))
 	}
 	reason := cmp.Or(p.HangUp(err), why(err))
 	for _, b := range brokers {
