@@ -5,6 +5,9 @@ export CGO_ENABLED := 0
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.8.0
+NFPM ?= go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+# make dist, make packages: for which processors.
+ARCHS ?= amd64 arm64
 
 # Arguments of `make run`, say ARGS="--data /tmp/x --cores 1".
 ARGS ?=
@@ -48,6 +51,23 @@ test: build ## format, vet, house rules, unit tests, simulation, commands of the
 	go vet ./...
 	go test -count=1 -p $(JOBS) -timeout 9m ./...
 	NOBUILD=1 ./test/compat/run.sh -only franz-go,sarama,kafka-go
+
+.PHONY: dist packages site test-deploy
+dist: ## both programs for each of ARCHS, in bin/linux-ARCH: what images and packages are made of
+	for arch in $(ARCHS); do GOOS=linux GOARCH=$$arch go build -trimpath -o bin/linux-$$arch/ ./cmd/... || exit; done
+
+packages: build dist ## Debian and RPM packages with unit, manual pages and completions, in bin/packages
+	NFPM="$(NFPM)" examples/deploy/package/build.sh $(ARCHS)
+
+python-tools = python3 -m venv .cache/tools && .cache/tools/bin/pip install -q -r $(1)/requirements.txt
+
+site: ## the documentation as a static site in .cache/site/html (needs Python and npm)
+	$(call python-tools,docs/site)
+	.cache/tools/bin/python docs/site/build.py
+
+test-deploy: packages site ## packages, images, manifests, unit and seccomp profile (needs root and what test/deploy/doc.go lists)
+	$(call python-tools,test/deploy)
+	go test -count=1 -tags deploy -exec 'unshare --net' ./test/deploy
 
 picture: ## draw the packages in docs/ARCHITECTURE.md from their imports
 	go test ./internal/tidy -run TestPicture -rewrite

@@ -10,7 +10,6 @@
 //	            words, other numbers
 //	python      run by make compat, where the client is installed; so are the examples' commands
 //	yaml        a scenario of loadgen
-//	ini         a unit of systemd
 //	dockerfile  its program is started with its environment, without the container
 //	text        nothing to type
 //	mermaid     a picture, which internal/tidy draws

@@ -148,8 +148,6 @@ func (s *session) block(b Block) {
 		s.open()
 		s.write("scenario.yaml", b.Text)
 		s.shell(Block{Page: b.Page, Line: b.Line, Text: "loadgen run --list scenario.yaml"})
-	case "ini":
-		s.unit(b)
 	case "dockerfile":
 		s.image(b)
 	case "mermaid": // internal/tidy draws it
@@ -158,7 +156,7 @@ func (s *session) block(b Block) {
 			s.t.Errorf("%v: a block of text with a command (%q): name it sh or console", b, m)
 		}
 	default:
-		s.t.Errorf("%v: ```%s: say what the block is: sh, console, python, yaml, ini, dockerfile, mermaid or text (test/docs/doc.go)", b, b.Lang)
+		s.t.Errorf("%v: ```%s: say what the block is: sh, console, python, yaml, dockerfile, mermaid or text (test/docs/doc.go)", b, b.Lang)
 	}
 }
 
@@ -286,21 +284,25 @@ func lacks(out, shown string) string {
 	return ""
 }
 
-// unit checks a unit of systemd: the command that it starts, and the rest where systemd is there.
-func (s *session) unit(b Block) {
-	s.t.Helper()
+// TestUnit checks the unit of systemd: the command that it starts, and the rest where systemd is there.
+func TestUnit(t *testing.T) {
+	t.Parallel()
+	s, b := &session{t: t}, Block{Page: "examples/deploy/millrace.service", Line: 1}
+	text, err := os.ReadFile(filepath.Join(root, b.Page))
+	s.must(nil, err)
+	b.Text = string(text)
 	s.open()
-	m := regexp.MustCompile(`(?m)^ExecStart=/usr/local/bin/(.+)$`).FindStringSubmatch(b.Text)
+	m := regexp.MustCompile(`(?m)^ExecStart=/usr/bin/(.+)$`).FindStringSubmatch(b.Text)
 	if m == nil {
-		s.t.Errorf("%v: a unit without ExecStart=/usr/local/bin/…", b)
+		s.t.Errorf("%v: a unit without ExecStart=/usr/bin/…", b)
 		return
 	}
 	s.shell(Block{Page: b.Page, Line: b.Line, Text: m[1] + " --help >/dev/null"})
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
 		return
 	}
-	s.write("millrace.service", strings.ReplaceAll(b.Text, "/usr/local/bin", bin))
-	out, err := s.run("systemd-analyze verify ./millrace.service")
+	s.write("millrace.service", strings.ReplaceAll(b.Text, "/usr/bin", bin))
+	out, err := s.run("systemd-analyze verify --man=no ./millrace.service")
 	if err != nil || strings.Contains(out, "millrace.service") {
 		s.t.Errorf("%v: systemd-analyze verify: %v\n%s", b, err, out)
 	}
