@@ -154,6 +154,18 @@ func (op *fileOp) once() int32 {
 	if op.dsync {
 		flags = unix.RWF_DSYNC
 	}
-	return result(unix.Syscall6(unix.SYS_PWRITEV2, uintptr(op.fd),
+	n := result(unix.Syscall6(unix.SYS_PWRITEV2, uintptr(op.fd),
 		uintptr(unsafe.Pointer(unsafe.SliceData(vec))), uintptr(len(vec)), uintptr(op.off), 0, flags))
+	if n != -int32(unix.ENOSYS) {
+		return n
+	}
+	// QEMU, which runs the images of other architectures, may lack that call.
+	n = result(unix.Syscall6(unix.SYS_PWRITEV, uintptr(op.fd),
+		uintptr(unsafe.Pointer(unsafe.SliceData(vec))), uintptr(len(vec)), uintptr(op.off), 0, 0))
+	if n > 0 && op.dsync {
+		if failed := result(unix.Syscall(unix.SYS_FDATASYNC, uintptr(op.fd), 0, 0)); failed < 0 {
+			return failed
+		}
+	}
+	return n
 }
