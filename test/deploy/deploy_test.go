@@ -47,8 +47,8 @@ func write(path, text string) { must(0, os.WriteFile(path, []byte(text), 0o600))
 // sh runs a script that has to succeed, with arguments as $1 and so on, and returns all that it prints.
 func sh(t *testing.T, script string, args ...string) string {
 	t.Helper()
-	args = append([]string{"-euo", "pipefail", "-c", script, "sh"}, args...)
-	out, err := exec.Command("bash", args...).CombinedOutput()
+	args = append([]string{"--signal=KILL", "5m", "bash", "-euo", "pipefail", "-c", script, "sh"}, args...)
+	out, err := exec.Command("timeout", args...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", script, err, out)
 	}
