@@ -162,6 +162,10 @@ func (r *runner) openQuorum(q engine.QuorumOptions) (raftmeta.Quorum, error) {
 	if !loopback(hostOf(p.bind)) && r.tls.peer == nil {
 		r.log.Warn("what brokers send each other is not encrypted", "address", p.bind, "setting", setPeerProtocol)
 	}
+	if p.secret == nil && r.engine.Authorizer.On {
+		r.log.Warn("the peer port has no secret: users of this machine can get round the ACLs by it",
+			"setting", setSecret)
+	}
 	o.OnFatal = func(err error) {
 		q.OnFatal(err)
 		r.failed <- err
