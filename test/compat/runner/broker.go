@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"millrace/bench/kafka"
@@ -21,6 +22,8 @@ type broker struct {
 	launch func(ctx context.Context) (*process.Process, error) // nil: somebody else runs it
 	run    *process.Process
 	end    func() error // of a cluster, which has no one process
+
+	restarting *sync.Mutex // of three: none is restarted while it is held
 }
 
 func (b *broker) start(ctx context.Context) (err error) {

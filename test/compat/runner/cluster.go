@@ -44,7 +44,7 @@ func threeBrokers(t *tools, work string) *broker {
 	maps.Copy(r.Settings, soon)
 	r.Add(brokers.Founders).Nodes[1].Args = []string{"--io", "epoll"}
 	b := &broker{what: "three brokers of millrace, restarted in turn", logDir: filepath.Join(r.Nodes[0].Data, "log"),
-		addr: fmt.Sprint("127.0.0.1:", process.FreePort()), end: r.end}
+		addr: fmt.Sprint("127.0.0.1:", process.FreePort()), end: r.end, restarting: &r.mu}
 	b.launch = func(ctx context.Context) (_ *process.Process, err error) {
 		if r.door != nil {
 			return nil, r.restart(ctx, true)

@@ -116,6 +116,13 @@ func (m *crew) leave(client string) error {
 		return nil
 	}
 	delete(m.running, client)
+	if b := m.c.broker; m.named && b.rolls() {
+		// A client that is looking for its coordinator closes without a word, and its instance id stays taken until
+		// its session ends (KIP-848). No client tells when it has found it.
+		b.restarting.Lock()
+		defer b.restarting.Unlock()
+		time.Sleep(rollEach / 2)
+	}
 	_ = h.in.Close()
 	if code, err := h.Wait(30 * time.Second); err != nil || code != 0 {
 		return fmt.Errorf("%s left with %d: %w: %s", client, code, err, h.LastWords())
