@@ -205,6 +205,7 @@ func TestEveryStaticNameActs(t *testing.T) {
 			acts := inForce(c) != was || atStart || holdsAnyway[name] != "" || startOnly[name] || limitsGroups(name) ||
 				strings.Contains(source, `(img, "`+name+`")`) || // asked for where it is needed
 				slices.Contains(ofLogins, strings.TrimPrefix(name, "sasl.oauthbearer.")) ||
+				slices.Contains(ofTLS, strings.TrimPrefix(name, "ssl.")) ||
 				strings.Contains(source, `setting("`+name+`")`) || strings.Contains(source, `millis("`+name+`")`) ||
 				strings.HasPrefix(name, "group.share.") &&
 					strings.Contains(source, `("`+strings.TrimPrefix(name, "group.")+`")`) ||
@@ -221,8 +222,13 @@ func TestEveryStaticNameActs(t *testing.T) {
 var startOnly = map[string]bool{
 	"broker.session.timeout.ms": true, "broker.heartbeat.interval.ms": true, "replica.selector.class": true,
 	"auto.leader.rebalance.enable": true, "leader.imbalance.check.interval.seconds": true,
-	"broker.rack": true, "advertised.listeners": true,
+	"broker.rack": true, "advertised.listeners": true, "authorizer.class.name": true,
 	"listener.security.protocol.map": true, "controller.listener.names": true}
+
+// ofTLS reach the engine as Listener.TLS; cmd/millrace has the test that each is read.
+var ofTLS = strings.Fields(`keystore.type keystore.location keystore.password keystore.key keystore.certificate.chain
+	key.password truststore.type truststore.location truststore.password truststore.certificates cipher.suites
+	enabled.protocols principal.mapping.rules endpoint.identification.algorithm allow.dn.changes allow.san.changes`)
 
 // ofLogins reach the engine as Listener.SASL.
 var ofLogins = strings.Fields(`sasl.enabled.mechanisms sasl.jaas.config sasl.server.callback.handler.class

@@ -96,9 +96,9 @@ func TestABadMachine(t *testing.T) {
 	}
 }
 
-// The unit in the handbook has the limits that the doctor asks for.
+// The unit that is shipped has the limits that the doctor asks for.
 func TestUnitHasTheDoctorsLimits(t *testing.T) {
-	unit, err := os.ReadFile("../../../docs/OPERATIONS.md")
+	unit, err := os.ReadFile("../../../examples/deploy/millrace.service")
 	if err != nil {
 		t.Fatal(err)
 	}
