@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"millrace/engine/authz"
 	"millrace/engine/conn"
 	"millrace/internal/clock"
@@ -25,6 +27,7 @@ func (c *Core) produce(f *conn.Frame) {
 		return
 	}
 	t := c.produces.take(c.cores(), c.id)
+	t.parts = slices.Grow(t.parts, rq.Partitions) // at once: doubling leaves four times as much garbage
 	t.to, t.version, t.correlation = f.To, f.Version, f.Correlation
 	t.acks, t.timeout = rq.Acks, rq.TimeoutMillis
 	t.txn = append(t.txn, rq.TransactionalID...)

@@ -117,6 +117,9 @@ func newJobPool(limit int) *jobPool { return &jobPool{limit: limit} }
 func (p *jobPool) run(j Job, c *Core) {
 	then := j.Then
 	work := j.Run
+	if j.Computes {
+		work = func() any { return preemptible(j.Run) }
+	}
 	p.push(func() {
 		v := work()
 		c.inbox.Post(func(c *Core) { then(c, v) })

@@ -45,8 +45,7 @@ func (t *transformPool) full(c *Core) bool {
 func (t *transformPool) start(c *Core) {
 	for t.running < transformsAtOnce && t.queue.Len() > 0 {
 		t.running++
-		job := t.queue.Pop()
-		c.work(job.Run, job.Then)
+		c.jobs = append(c.jobs, t.queue.Pop())
 	}
 }
 
@@ -80,7 +79,8 @@ func (c *Core) transform(part *partition, s *produceSub, p *producePart, v batch
 		topic: part.topic.meta.Name, index: part.tp.Partition,
 	}
 	c.transforms.queue.Push(Job{
-		Run: func() any { return spec.apply(v) },
+		Computes: true,
+		Run:      func() any { return spec.apply(v) },
 		Then: func(c *Core, res any) {
 			c.transforms.running--
 			b := part.delayed.numbered(number)

@@ -36,9 +36,10 @@ type Output struct {
 
 // Job is blocking or long work for a helper; Then runs on the core with its result.
 type Job struct {
-	Run    func() any
-	Then   func(c *Core, v any)
-	Crypto bool // anybody may cause it: it has a lane of its own, and cannot hold up storage
+	Run      func() any
+	Then     func(c *Core, v any)
+	Computes bool // for long, without waiting for anything
+	Crypto   bool // anybody may cause it: it has a lane of its own, and cannot hold up storage
 }
 
 // Call is something short that the driver does between two turns. It must not block. Then gets its
@@ -82,7 +83,7 @@ func (t *turn) work(run func() any, then func(c *Core, v any)) {
 
 // workCrypto is work for handshakes and logins. It must not block.
 func (t *turn) workCrypto(run func() any, then func(c *Core, v any)) {
-	t.jobs = append(t.jobs, Job{Run: run, Then: then, Crypto: true})
+	t.jobs = append(t.jobs, Job{Run: run, Then: then, Computes: true, Crypto: true})
 }
 
 // outside has the driver call run when the turn is over.

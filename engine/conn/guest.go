@@ -89,11 +89,12 @@ func (g *guests) remove(cn *Conn) {
 	g.count--
 }
 
-// evict closes the first guest of the heaviest origin.
+// evict closes the first guest of an origin that is heavier than most.
 func (s *Set) evict(setting string) {
 	g := &s.guests
 	victim, half := g.list.First(), (g.bytes+int64(g.count)*guestWeight)/2
-	for cn := victim; cn != nil && victim.guest.from.weight < half; cn = cn.guest.Next() {
+	share := 2 * half / int64(len(g.origins)) // the search for the heaviest would pass all guests
+	for cn := victim; cn != nil && victim.guest.from.weight < min(half, share); cn = cn.guest.Next() {
 		if cn.guest.from.weight > victim.guest.from.weight {
 			victim = cn
 		}

@@ -1,8 +1,8 @@
 // Command hostile attacks a broker with TLS, SASL and ACLs, whose limits are at their defaults, while honest clients
 // use it: their p99 may double, the broker may grow by 256 MiB, and no newcomer may fail to log in.
 //
-// Attackers stand for other machines: they have addresses of their own in 127/8, and run in a process that gives way
-// to all others. Attack and peace take turns, so that both have the same noise.
+// Attackers stand for other machines: they have addresses of their own in 127/8, and run on one processor, where
+// they give way to all others. Attack and peace take turns, so that both have the same noise.
 //
 // Not its job: what is answered to whom (test/broker, test/compat).
 package main
@@ -17,11 +17,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sys/unix"
 
 	"millrace/bench/process"
 	"millrace/bench/workspace"
@@ -129,8 +131,8 @@ func endure(ctx context.Context, w *workspace.Workspace, a attack) error {
 
 // beside uses the broker while an attacker runs. That says a line when it is at full strength, and its count at last.
 func beside(ctx context.Context, a attack, addr string, s *seen, tries *int) error {
-	cmd := exec.CommandContext(ctx, "chrt", "--idle", "0", os.Args[0], "-victim", addr, "-only", a.name,
-		"-duration", span.String())
+	cmd := exec.CommandContext(ctx, "taskset", "-c", firstProcessor(), "chrt", "--idle", "0", os.Args[0],
+		"-victim", addr, "-only", a.name, "-duration", span.String())
 	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.StdoutPipe()
 	if err := errors.Join(err, cmd.Start()); err != nil {
@@ -146,6 +148,16 @@ func beside(ctx context.Context, a attack, addr string, s *seen, tries *int) err
 	*tries += n
 	over()
 	return errors.Join(err, <-used, cmd.Wait())
+}
+
+func firstProcessor() string {
+	var allowed unix.CPUSet
+	_ = unix.SchedGetaffinity(0, &allowed)
+	cpu := 0
+	for allowed.Count() > 0 && !allowed.IsSet(cpu) {
+		cpu++
+	}
+	return strconv.Itoa(cpu)
 }
 
 // memory is a line of /proc/PID/status, in bytes.
