@@ -109,7 +109,7 @@ func lagging(s *figures.GroupState) []string {
 	if total == 0 {
 		return []string{"All that is committed is at the end: it does not lag."}
 	}
-	line := fmt.Sprintf("It lags by %s, most of them in %s/%d (%d", count(int(total), "record"), worst.Topic,
+	line := fmt.Sprintf("It lags by %s, the largest part in %s/%d (%d", count(int(total), "record"), worst.Topic,
 		worst.Partition, worst.Lag)
 	if worst.LagTime > 0 {
 		line += ", the oldest written " + lasting(worst.LagTime) + " ago"

@@ -34,12 +34,15 @@ func overview(v *visit) {
 	for _, g := range v.worst {
 		lagging = append(lagging, slices.Delete(groupRow(g), 1, 3))
 	}
-	v.table("Groups furthest behind", "No group lags.", lagging, "Group", "Members", "Lag", "Behind").Half = true
+	counted := func(b *block) {
+		b.Half, b.Notes = true, append(b.Notes, "With many partitions this may be half a minute old.")
+	}
+	counted(v.table("Groups furthest behind", "No group lags.", lagging, "Group", "Members", "Lag", "Behind"))
 	for _, t := range o.Busiest[:min(len(o.Busiest), max(len(lagging), 5))] {
 		busiest = append(busiest, []cell{v.topicCell(t.Name), figure(byteRate(t.BytesIn)),
 			figure(byteRate(t.BytesOut)), figure(size(t.Bytes))})
 	}
-	v.table("Busiest topics", noTopics, busiest, "Topic", "In", "Out", "Size").Half = true
+	counted(v.table("Busiest topics", noTopics, busiest, "Topic", "In", "Out", "Size"))
 	for _, r := range o.Refusals {
 		refused = append(refused, []cell{text(r.Client), text(r.Host), {Text: r.Topic, To: named("/topic/configs",
 			r.Topic)}, text(r.Error), figure(size(r.Bytes)), figure(r.Count),

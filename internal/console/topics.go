@@ -99,7 +99,9 @@ func topic(v *visit) {
 		sizes[d.Partition], bytes = max(sizes[d.Partition], d.Size), bytes+d.Size
 	}
 	var rows [][]cell
-	ids := func(list []int32) cell { return text(strings.Trim(fmt.Sprint(list), "[]")) }
+	ids := func(list []int32) cell {
+		return text(strings.ReplaceAll(strings.Trim(fmt.Sprint(list), "[]"), " ", ", "))
+	}
 	for _, p := range described[0].Parts {
 		state := cell{Text: "in sync", Class: "good"}
 		if p.Leader < 0 {
