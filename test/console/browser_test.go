@@ -166,3 +166,12 @@ func TestCost(t *testing.T) {
 		t.Error("it is worse in eight pairs of nine")
 	}
 }
+
+func eventually(t *testing.T, what string, is func() bool) {
+	t.Helper()
+	for end := time.Now().Add(2 * time.Minute); !is(); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("never: ", what)
+		}
+	}
+}

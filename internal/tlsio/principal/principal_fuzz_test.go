@@ -26,7 +26,7 @@ func TestAsJava(t *testing.T) {
 	for _, c := range cases(t) {
 		rules, _ := ParseRules(c[0])
 		got, ok := rules.Map(c[1])
-		if der, err := hex.DecodeString(c[1]); c[0] == "DER" {
+		if der, err := hex.DecodeString(c[1]); c[0] == "DER" && err == nil {
 			got, err = DN(der)
 			ok = err == nil
 		}
