@@ -5,7 +5,6 @@ import (
 
 	"millrace/engine/admin"
 	"millrace/engine/conn"
-	"millrace/internal/clock"
 	"millrace/netio"
 	"millrace/protocol"
 	"millrace/raftmeta/configdef"
@@ -26,7 +25,7 @@ func (c *Core) newConns() *conn.Set {
 			c.changed.conns--
 			c.call(0, func(c *Core) { c.net.CountOut(host, listener) })
 		},
-		After:      func(at clock.Instant, fn func()) { c.timers.after(at, func(*Core) { fn() }) },
+		After:      services{c}.After,
 		WorkCrypto: services{c}.WorkCrypto,
 		Secured:    c.secured,
 		Note: func(what, host, why string, figures ...any) {
