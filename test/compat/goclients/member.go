@@ -63,10 +63,12 @@ func runMember(ctx context.Context) error {
 		stop()
 	}()
 	for ctx.Err() == nil {
-		got := cl.PollFetches(ctx)
+		poll, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+		got := cl.PollFetches(poll)
+		cancel()
 		got.EachRecord(func(r *kgo.Record) { fmt.Println("READ", string(r.Value)) })
 		if err := cl.CommitUncommittedOffsets(ctx); err != nil && ctx.Err() == nil {
-			fmt.Fprintln(os.Stderr, err)
+			fmt.Fprintln(os.Stderr, "commit:", err)
 		}
 	}
 	return nil

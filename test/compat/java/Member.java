@@ -13,6 +13,7 @@ import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 /** A member of a group, as runner/members.go tells it. */
 public class Member {
     static volatile boolean stop;
+    static boolean refused; // the last commit
 
     public static void main(String[] args) throws Exception {
         boolean server = System.getenv("PROTOCOL").equals("consumer");
@@ -48,7 +49,13 @@ public class Member {
             while (!stop) {
                 var polled = c.poll(Duration.ofMillis(100));
                 polled.forEach(r -> System.out.println("READ " + new String(r.value(), StandardCharsets.UTF_8)));
-                if (!polled.isEmpty()) c.commitAsync();
+                if (!polled.isEmpty() || refused) {
+                    refused = false;
+                    c.commitAsync((offsets, e) -> {
+                        if (e != null) System.err.println("commit: " + e);
+                        refused |= e != null;
+                    });
+                }
                 String has = c.assignment().stream().map(Object::toString)
                         .collect(Collectors.toCollection(TreeSet::new)).stream().collect(Collectors.joining(" "));
                 if (!has.equals(had)) System.out.println(("HAS " + has).trim());

@@ -4,7 +4,7 @@ import os
 import sys
 import threading
 
-from confluent_kafka import Consumer, KafkaException
+from confluent_kafka import Consumer, KafkaError, KafkaException
 
 env = os.environ
 conf = {"bootstrap.servers": env["BOOTSTRAP"], "group.id": env["GROUP"], "group.protocol": env["PROTOCOL"],
@@ -14,15 +14,25 @@ if env["INSTANCE"]:
 if env["PROTOCOL"] == "classic":
     conf |= {"heartbeat.interval.ms": 500, "session.timeout.ms": 10000, "partition.assignment.strategy": "range"}
 
-stop = threading.Event()
+stop, refused = threading.Event(), threading.Event()
+
+
+def committed(err, partitions):
+    for e in [err] + [p.error for p in partitions]:
+        if e is not None and e.code() != KafkaError._NO_OFFSET:
+            print("commit:", e, file=sys.stderr)
+            refused.set()
+
+
 threading.Thread(target=lambda: (sys.stdin.readline(), stop.set()), daemon=True).start()
-c, had = Consumer(conf), ""
+c, had = Consumer(conf | {"on_commit": committed}), ""
 c.subscribe([env["IN"]])
 while not stop.is_set():
     records = [m for m in c.consume(500, 0.1) if m.error() is None]
     for m in records:
         print("READ", m.value().decode(), flush=True)
-    if records:
+    if records or refused.is_set():
+        refused.clear()
         try:
             c.commit(asynchronous=True)
         except KafkaException as e:

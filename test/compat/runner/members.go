@@ -22,7 +22,8 @@ import (
 //
 // A member's program gets BOOTSTRAP, IN (a topic, or ^regex), GROUP, PROTOCOL and INSTANCE (a static member's)
 // by environment. It says "READ value" of every record, commits, and says "HAS topic-partition …" whenever
-// that changes. A line or the end of its input has it leave.
+// that changes. A line or the end of its input has it leave. It repeats a commit that failed, and no other: that
+// would hide one that was acknowledged and lost.
 type crew struct {
 	c       *campaign
 	topic   string
