@@ -164,6 +164,11 @@ bench-cluster: build ## three replicas beside three nodes of Apache Kafka (KAFKA
 bench-tls: build ## CPU per GB and per handshake of TLS beside Apache Kafka; ACLs and quotas on against off (QUICK=1: five minutes)
 	go run ./bench tls
 
+.PHONY: bench-builds
+bench-builds: build ## produce and fetch against BEFORE=another build of millrace, interleaved: for differences of a few percent
+	@test -n "$(BEFORE)" || { echo "which build? make bench-builds BEFORE=path/to/millrace"; exit 2; }
+	go run ./bench builds
+
 bench-validation: build ## what produce.validation costs (BEFORE=another build of millrace)
 	go run ./bench validation
 

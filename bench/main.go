@@ -35,6 +35,7 @@ var experiments = map[string]experiment{
 
 	"produce":    {title: "Produce", short: true, loads: produceShort},
 	"fetch":      {title: "Fetch", short: true, loads: fetchShort},
+	"builds":     {title: "Two builds, interleaved", short: true, alone: true, loads: buildLoads},
 	"e2e":        {title: "End to end", short: true, loads: endToEndShort},
 	"txn":        {title: "Transactions of 100 messages", short: true, loads: txnLoads},
 	"validation": {title: "What a look at the records costs", short: true, alone: true, loads: validationLoads},

@@ -57,6 +57,27 @@ func produceShort(b *brokers) []*record.Load {
 	}
 }
 
+// alike is a load under which ours may be 2 % worse than a contestant.
+func alike(name, title, contestant string, variants ...string) *record.Load {
+	l := short(name, title, variants,
+		record.Asked{Figure: record.CPUPerMillion, Goals: map[string]float64{contestant: 1.02}},
+		record.Asked{Figure: record.Messages, Goals: map[string]float64{contestant: 0.98}})
+	l.Interleaved, l.Remark = true, "interleaved: each has half of the time"
+	return l
+}
+
+// buildLoads are those of produceShort and fetchShort that can be interleaved.
+func buildLoads(b *brokers) (loads []*record.Load) {
+	for _, l := range append(produceShort(b), fetchShort(b)...) {
+		if l.Name != "half" && l.Name != "behind" {
+			same := alike(l.Name, l.Title, earlier, durable, before)
+			same.Before = l.Before
+			loads = append(loads, same)
+		}
+	}
+	return loads
+}
+
 func fetchShort(*brokers) []*record.Load {
 	asked := []record.Asked{goal(record.CPUPerMillion), goal(record.CPUPerGB, 1.05), goal(record.Bytes, 1)}
 	tail := short("tail", "64 MB of the newest again and again, 1 MB per answer", builds, asked...)

@@ -99,9 +99,7 @@ func (b *brokers) tlsLoads() []*record.Load {
 		s.over("tail", "TLS, fetch: 64 MB of the newest again and again"), s.handshakes(p256), s.handshakes(rsa2048),
 	}
 	for _, shape := range [][2]string{{"batch", batchTitle}, {"single", singleTitle}} {
-		l := short(shape[0], "plaintext with 1 000 ACLs and quotas: "+shape[1], []string{guarded, unguarded},
-			record.Asked{Figure: record.CPUPerMillion, Goals: map[string]float64{withoutRules: 1.02}},
-			record.Asked{Figure: record.Messages, Goals: map[string]float64{withoutRules: 0.98}})
+		l := alike(shape[0], "plaintext with 1 000 ACLs and quotas: "+shape[1], withoutRules, guarded, unguarded)
 		l.Name, l.Before = "acls-"+l.Name, guard
 		loads = append(loads, l)
 	}

@@ -1,6 +1,7 @@
 package record
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +26,8 @@ type Experiment struct {
 	before  map[string]bool // what was done once in this start
 	spent   time.Duration   // on runs
 	runs    int
-	stopped string // why there are fewer pairs than planned
+	stopped string        // why there are fewer pairs than planned
+	turn    chan struct{} // full while one of interleaved generators runs; nil: there are none
 }
 
 // NewExperiment opens the store of p's runs by the programs as they are. Loads are left with those of
@@ -255,34 +257,53 @@ func (c *Experiment) round(ctx context.Context, l *Load, round int, variants []s
 	if round%2 == 1 {
 		slices.Reverse(order)
 	}
-	var samples []*Sample
-	for _, name := range order {
-		variant := c.Variant(name)
-		begin := time.Now()
-		if l.Before != nil && !c.Once(l.Name+" "+name) {
-			if err := l.Before(ctx, c, variant); err != nil {
-				return err
-			}
-		}
-		s, err := l.Measure(ctx, c, l, variant, round)
-		if err != nil {
-			return err
-		}
-		if ctx.Err() != nil { // what a signal cut short is no figure
-			return ctx.Err()
-		}
-		s.Load, s.Variant, s.Round = l.Name, name, round
-		c.row(l, s)
-		samples = append(samples, s)
-		workspace.Rest(ctx, c.Settle, c.Patience)
-		c.spent, c.runs = c.spent+time.Since(begin), c.runs+1
+	run, begin := c.inSequence, time.Now()
+	if l.Interleaved {
+		run = c.interleaved
 	}
+	samples, err := run(ctx, l, round, order)
+	if err != nil {
+		return err
+	}
+	c.spent, c.runs = c.spent+time.Since(begin), c.runs+len(samples)
 	for _, s := range samples { // a round that was cut short leaves nothing (C1)
 		if err := c.Store.Keep(s); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (c *Experiment) inSequence(ctx context.Context, l *Load, round int, order []string) (all []*Sample, _ error) {
+	for _, name := range order {
+		if err := c.prepare(ctx, l, name); err != nil {
+			return nil, err
+		}
+		s, err := c.measure(ctx, l, round, name)
+		if err != nil {
+			return nil, err
+		}
+		c.row(l, s)
+		all = append(all, s)
+		workspace.Rest(ctx, c.Settle, c.Patience)
+	}
+	return all, nil
+}
+
+func (c *Experiment) prepare(ctx context.Context, l *Load, variant string) error {
+	if l.Before == nil || c.Once(l.Name+" "+variant) {
+		return nil
+	}
+	return l.Before(ctx, c, c.Variant(variant))
+}
+
+func (c *Experiment) measure(ctx context.Context, l *Load, round int, variant string) (*Sample, error) {
+	s, err := l.Measure(ctx, c, l, c.Variant(variant), round)
+	if err = cmp.Or(err, ctx.Err()); err != nil { // what a signal cut short is no figure
+		return nil, err
+	}
+	s.Load, s.Variant, s.Round = l.Name, variant, round
+	return s, nil
 }
 
 // each is what a run of a load takes, by experience when there is some.

@@ -50,9 +50,10 @@ type Load struct {
 	Command  string // as it can be typed, without addresses
 	Remark   string
 
-	Alone     bool          // it starts its own brokers: the variants' do not run meanwhile
-	MaxRounds int           // 0: as the plan says
-	Length    time.Duration // in the whole set, where it is not the plan's
+	Alone       bool          // it starts its own brokers: the variants' do not run meanwhile
+	Interleaved bool          // its variants are measured in the same seconds: interleave.go
+	MaxRounds   int           // 0: as the plan says
+	Length      time.Duration // in the whole set, where it is not the plan's
 
 	// Before is called once per start of a variant before its first run; may be nil.
 	Before func(ctx context.Context, c *Experiment, variant *Variant) error

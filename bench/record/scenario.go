@@ -105,7 +105,7 @@ func (c *Experiment) LoadAt(ctx context.Context, n *procctl.Node, file, only str
 	cmd.Dir = c.Repo
 	var errs strings.Builder
 	cmd.Stderr = &errs
-	runErr := cmd.Run()
+	runErr := c.generate(cmd)
 	if ctx.Err() != nil { // what a signal cut short is no figure
 		return nil, ctx.Err()
 	}
