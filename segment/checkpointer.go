@@ -23,10 +23,11 @@ import (
 type checkpointer struct {
 	snapshot // its number counts checkpoints
 	state    checkpointState
-	first    bool // one is wanted because a journal was replayed
-	at       int  // next log to walk
-	free     int  // used journal files that it will free
-	waiting  int  // logs with writes to wait for
+	first    bool  // one is wanted because a journal was replayed
+	at       int   // next log to walk
+	free     int   // used journal files that it will free
+	waiting  int   // logs with writes to wait for
+	room     int64 // of the journal, when it began
 	replay   uint64
 	buf      []byte   // the piece being filled; the first begins with the header
 	parts    [][]byte // full ones
@@ -100,7 +101,7 @@ func (s *Shard) checkpointDue() bool {
 func (s *Shard) beginCheckpoint() {
 	w := &s.checkpoint
 	w.number++
-	w.waiting = 0
+	w.waiting, w.room = 0, s.j.Room()
 	w.begun = s.now.Mono
 	w.relies = s.shared.manifest.Generation()
 	w.walk()
@@ -113,6 +114,15 @@ func (s *Shard) beginCheckpoint() {
 	if w.final {
 		w.replay = s.j.Sequence() + 1 // quiet: everything is in this checkpoint
 	}
+}
+
+// checkpointLags says that the journal fills faster than the logs are written. These should be done when half of its
+// room is gone: what is left is kept back, or needed while the records are written.
+func (s *Shard) checkpointLags() bool {
+	const slack = 16 // it may be behind by so small a part
+	w := &s.checkpoint
+	logs, gone := int64(w.logs), w.room-s.j.Room()
+	return w.waiting > 0 && 2*gone*logs > w.room*(logs-int64(w.waiting)+logs/slack)
 }
 
 // walk begins to take logs' states down, at the first one.

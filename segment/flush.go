@@ -114,6 +114,9 @@ func (s *Shard) flush(out *Effects) {
 	f := &s.fl
 	total, used := s.j.Size()
 	f.pace(total, used, s.draining || s.recovering || s.mem.pressed)
+	if f.many && f.batches == 1 && s.checkpointLags() {
+		f.batches, f.batch = fewFlushing, batchBytes
+	}
 	if f.most == 1 {
 		f.alternate(s.j.Last())
 	}

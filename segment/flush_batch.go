@@ -20,7 +20,7 @@ const (
 	batchBytes = 1 << 20
 	calmBatch  = 256 << 10
 	// maxBatches is how many may run.
-	maxBatches = 12
+	maxBatches = 4
 	// checkpointsAhead is for how many checkpoints like the last one a file is extended.
 	checkpointsAhead = 8
 )
@@ -29,7 +29,10 @@ const (
 type flushBatch struct {
 	work  []segWork
 	bytes int
-	vec   [][]byte // of one write
+
+	writes []vfs.Write
+	vec    [][]byte      // of all writes,
+	pieces []*batchPiece // and whose it is
 }
 
 // segWork are the pieces of one segment, and what its file needs before.
@@ -155,7 +158,7 @@ func (b *flushBatch) add(g *seg) *segWork {
 	return &b.work[n]
 }
 
-// run is the job: it opens and extends files, and writes.
+// run is the job: it opens and extends files, and then writes to all of them at once.
 func (b *flushBatch) run(sh *shared, files vfs.FS) {
 	for i := range b.work {
 		w := &b.work[i]
@@ -166,37 +169,40 @@ func (b *flushBatch) run(sh *shared, files vfs.FS) {
 				f = w.done.f
 			}
 		}
-		for left := w.pieces; len(left) > 0; {
-			n := b.gather(left)
-			res := int32(0)
-			if w.done.err != nil {
-				res = -int32(syscall.EAGAIN)
-			} else if err := f.WriteVecAt(b.vec, left[0].off); err != nil {
-				res = errorResult(err)
+		for k := range w.pieces {
+			if w.pieces[k].res = -int32(syscall.EAGAIN); w.done.err == nil {
+				b.gather(f, &w.pieces[k])
 			}
-			for k := range left[:n] {
-				if left[k].res = res; res == 0 {
-					left[k].res = int32(len(left[k].mem))
-				}
-			}
-			left = left[n:]
 		}
 	}
+	files.WriteAll(b.writes)
+	pieces := b.pieces
+	for _, w := range b.writes {
+		for _, p := range pieces[:len(w.Pieces)] {
+			if p.res = int32(len(p.mem)); w.Err != nil {
+				p.res = errorResult(w.Err)
+			}
+		}
+		pieces = pieces[len(w.Pieces):]
+	}
+	clear(b.writes)
 	clear(b.vec)
+	clear(b.pieces)
+	b.writes, b.vec, b.pieces = b.writes[:0], b.vec[:0], b.pieces[:0]
 }
 
-// gather fills b.vec with the first pieces that follow one another in the file, and says how many.
-func (b *flushBatch) gather(pieces []batchPiece) int {
-	b.vec = b.vec[:0]
-	end := pieces[0].off
-	for i := range pieces {
-		if pieces[i].off != end {
-			break
-		}
-		b.vec = append(b.vec, pieces[i].mem)
-		end += int64(len(pieces[i].mem))
+// gather adds a piece to the last write if it follows that in its file, or else begins another.
+func (b *flushBatch) gather(f vfs.File, p *batchPiece) {
+	follows := false
+	if n := len(b.pieces); n > 0 && b.writes[len(b.writes)-1].File == f {
+		follows = b.pieces[n-1].off+int64(len(b.pieces[n-1].mem)) == p.off
 	}
-	return len(b.vec)
+	if !follows {
+		b.writes = append(b.writes, vfs.Write{File: f, Off: p.off})
+	}
+	b.vec, b.pieces = append(b.vec, p.mem), append(b.pieces, p)
+	w := &b.writes[len(b.writes)-1]
+	w.Pieces = b.vec[len(b.vec)-len(w.Pieces)-1:]
 }
 
 // batchDone takes what the job has done.

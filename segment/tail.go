@@ -102,11 +102,12 @@ func (l *Log) put(base int64, b []byte) {
 	}
 	t.end += int64(len(b))
 	l.mem.copied += uint64(len(b))
-	for {
+	for size := len(b); ; {
 		k := bulk.Copy(c.mem[c.n:], b)
 		c.n += k
 		b = b[k:]
 		if len(b) == 0 {
+			bulk.Expect(c.mem[c.n:], size+64)
 			return
 		}
 		c = l.mem.newChunk(l, len(b), base)

@@ -17,3 +17,7 @@ func Copy(dst, src []byte) int {
 	copy(dst[done:], src[done:])
 	return n
 }
+
+// Expect says that about n bytes will soon be copied to the begin of dst, so that the processor has that memory by
+// then. What a device has read last takes as long to get as what no cache has. It changes nothing.
+func Expect(dst []byte, n int) { expect(dst[:min(n, len(dst))]) }

@@ -11,7 +11,7 @@ const (
 	block     = 128 // bytes of a round of either loop
 	line      = 64  // of a cache
 	foldLeast = 2 << 10
-	copyLeast = 12 << 10
+	copyLeast = 2 << 10
 )
 
 // x/sys/cpu tells of VPCLMULQDQ only together with AVX-512, which many processors with it lack.
@@ -50,6 +50,13 @@ func copyBlocks(dst, src []byte) int {
 	return head + n
 }
 
+// expect is for what copyBlocks leaves to ordinary stores.
+func expect(dst []byte) {
+	if cpu.X86.HasAVX2 && len(dst) > 0 && len(dst) < copyLeast {
+		prefetch(&dst[0], len(dst))
+	}
+}
+
 // extendedFeatures is ECX of CPUID's leaf 7.
 func extendedFeatures() uint32
 
@@ -62,3 +69,8 @@ func fold(state uint32, p *byte, n int, factors *[2]uint64) uint32
 //
 //go:noescape
 func stream(dst, src *byte, n int)
+
+// prefetch asks for the cache lines of n bytes, to write to them.
+//
+//go:noescape
+func prefetch(p *byte, n int)

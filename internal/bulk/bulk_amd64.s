@@ -79,3 +79,15 @@ next:
 	SFENCE
 	VZEROUPPER
 	RET
+
+// func prefetch(p *byte, n int)
+TEXT ·prefetch(SB), NOSPLIT, $0-16
+	MOVQ p+0(FP), DI
+	MOVQ n+8(FP), CX
+
+next:
+	BYTE $0x0f; BYTE $0x0d; BYTE $0x0f // PREFETCHW (DI), which the assembler does not know
+	ADDQ $64, DI
+	SUBQ $64, CX
+	JG   next
+	RET

@@ -5,3 +5,5 @@ package bulk
 func crcBlocks(sum uint32, _ []byte) (uint32, int) { return sum, 0 }
 
 func copyBlocks(_, _ []byte) int { return 0 }
+
+func expect([]byte) {}

@@ -32,6 +32,7 @@ func TestAsTheStandardLibrary(t *testing.T) {
 		got, want := make([]byte, n+512), make([]byte, n+512)
 		from := r.IntN(64)
 		to := from + max(n+r.IntN(400)-200, 0)
+		Expect(got[from:to], n)
 		if Copy(got[from:to], src) != copy(want[from:to], src) || !bytes.Equal(got, want) {
 			t.Fatalf("%d bytes copied to [%d, %d) differ", n, from, to)
 		}

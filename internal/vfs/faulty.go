@@ -226,6 +226,9 @@ func (f *Faults) SyncFd(fd int32) error {
 	return f.byFd().SyncFd(fd)
 }
 
+// WriteAll may fail at each of the pieces.
+func (*Faults) WriteAll(writes []Write) { writeEach(writes) }
+
 func (f *Faults) byFd() ByFd {
 	inner, ok := f.FS.(ByFd)
 	invariant.Checkf(ok, "vfs: %T has no files by number", f.FS)
@@ -283,11 +286,6 @@ func (g *faultyFile) WriteAt(p []byte, off int64) (int, error) {
 		n, _ = g.File.WriteAt(half(p, true), off)
 	}
 	return n, pathError("write", g.Name(), err)
-}
-
-// WriteVecAt may fail at each of the pieces.
-func (g *faultyFile) WriteVecAt(p [][]byte, off int64) error {
-	return writePieces(g, p, 0, off)
 }
 
 func (g *faultyFile) Truncate(size int64) error {

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"unsafe"
@@ -82,18 +84,43 @@ func TestFile(t *testing.T) {
 	})
 }
 
-// TestPieces: memory in pieces is written as one, also when a part of it is there already.
+// TestWriteAll: every write has its own result, also of more than go to the kernel at a time.
+func TestWriteAll(t *testing.T) {
+	forEach(t, func(t *testing.T, f FS, dir string) {
+		const refused = 70
+		var writes []Write
+		for i := range 2*aioDepth + 3 {
+			name := filepath.Join(dir, strconv.Itoa(i))
+			file, err := f.Open(name, Create, false)
+			if must(t, err); i == refused {
+				must(t, file.Close())
+				file, err = f.Open(name, ReadOnly, false)
+				must(t, err)
+			}
+			defer file.Close()
+			writes = append(writes, Write{File: file, Off: int64(i), Pieces: [][]byte{[]byte("one"), []byte(name)}})
+		}
+		f.WriteAll(writes)
+		for i, w := range writes {
+			want := strings.Repeat("\x00", i) + "one" + w.File.Name()
+			if i == refused {
+				want = ""
+			}
+			if got, _ := f.ReadFile(w.File.Name()); string(got) != want || (w.Err != nil) != (i == refused) {
+				t.Fatalf("write %d: %q, %v", i, got, w.Err)
+			}
+		}
+	})
+}
+
+// TestPieces: what a short write has left is written behind it.
 func TestPieces(t *testing.T) {
 	forEach(t, func(t *testing.T, f FS, dir string) {
 		file, err := f.Open(filepath.Join(dir, "p"), Create, false)
 		must(t, err)
-		pieces := [][]byte{[]byte("one"), []byte("two"), []byte("three")}
-		must(t, file.WriteVecAt(pieces, 5))
-		must(t, writePieces(file, pieces, 4, 105))
-		got := make([]byte, 200)
-		n, err := file.ReadAt(got, 0)
-		if err != io.EOF || string(got[5:16]) != "onetwothree" || string(got[104:n]) != "\x00\x00\x00\x00\x00wothree" {
-			t.Fatalf("%q, %v", got[:n], err)
+		must(t, writePieces(file, [][]byte{[]byte("one"), []byte("two"), []byte("three")}, 4, 1))
+		if got, _ := f.ReadFile(file.Name()); string(got) != "\x00\x00\x00\x00\x00wothree" {
+			t.Fatalf("%q", got)
 		}
 		must(t, file.Close())
 	})

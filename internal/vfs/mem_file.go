@@ -58,9 +58,8 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, pathError("write", f.name, err)
 }
 
-func (f *memFile) WriteVecAt(p [][]byte, off int64) error {
-	return writePieces(f, p, 0, off)
-}
+// WriteAll implements FS.
+func (*Mem) WriteAll(writes []Write) { writeEach(writes) }
 
 func (f *memFile) read(p []byte, off int64) (int, error) {
 	if !f.aligned(p, off) {

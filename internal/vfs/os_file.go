@@ -70,16 +70,6 @@ func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 	return done, nil
 }
 
-// WriteVecAt is one call as a rule. What a short one leaves is written piece by piece.
-func (f *osFile) WriteVecAt(p [][]byte, off int64) error {
-	transfers.Add(1)
-	n, err := unix.Pwritev(f.fd, p, off)
-	if err != nil && !errors.Is(err, unix.EINTR) {
-		return pathError("write", f.name, err)
-	}
-	return writePieces(f, p, max(n, 0), off)
-}
-
 func (f *osFile) Size() (int64, error) {
 	var st unix.Stat_t
 	if err := unix.Fstat(f.fd, &st); err != nil {

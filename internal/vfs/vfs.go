@@ -73,8 +73,6 @@ type File interface {
 	Name() string
 	ReadAt(p []byte, off int64) (int, error)
 	WriteAt(p []byte, off int64) (int, error)
-	// WriteVecAt is WriteAt for memory in several pieces, one after the other in the file.
-	WriteVecAt(p [][]byte, off int64) error
 	Size() (int64, error)
 	Truncate(size int64) error
 	// Preallocate makes [off, off+n) allocated and extends the size to cover it.
@@ -84,6 +82,21 @@ type File interface {
 	// for the disk. It makes nothing durable.
 	WriteOut(off, n int64) error
 	Close() error
+}
+
+// Write is memory in pieces that follow each other in a file, from Off on.
+type Write struct {
+	File   File
+	Off    int64
+	Pieces [][]byte
+	Err    error // the result; nil: all of it is written
+}
+
+func writeEach(writes []Write) {
+	for i := range writes {
+		w := &writes[i]
+		w.Err = writePieces(w.File, w.Pieces, 0, w.Off)
+	}
 }
 
 // writePieces writes p at off, but for its first done bytes, which are there.
@@ -109,6 +122,8 @@ type FS interface {
 	Rename(from, to string) error
 	List(dir string) ([]string, error) // sorted; a missing directory is an fs.ErrNotExist
 	Stat(name string) (fs.FileInfo, error)
+	// WriteAll does writes that do not overlap, to files that it has opened, in any order, and waits for all.
+	WriteAll(writes []Write)
 	SyncDir(dir string) error
 	// SyncFS makes everything on the file system that holds dir durable (syncfs).
 	SyncFS(dir string) error

@@ -5,6 +5,7 @@ import (
 
 	"millrace/internal/admin/status"
 	"millrace/internal/arena"
+	"millrace/internal/bulk"
 	"millrace/internal/clock"
 	"millrace/internal/queue"
 	"millrace/internal/vfs"
@@ -190,7 +191,7 @@ func (j *Journal) Writing() bool { return j.flying != nil || j.gather.entries > 
 // Due says that Commit has something to do at once.
 func (j *Journal) Due() bool {
 	return j.resume || j.flying == nil && j.now >= j.begins() &&
-		(j.gather.entries > 0 || j.queue.Len() > 0 && j.room() > 0)
+		(j.gather.entries > 0 || j.queue.Len() > 0 && j.Room() > 0)
 }
 
 // Append stages one entry. Its payload is b, which lies at pos of the log's memory. end is for the
@@ -238,7 +239,9 @@ func (j *Journal) stageWhole(l *Log, e *Entry, b []byte, pos int64) bool {
 	}
 	e.flags, e.from, e.length = flagFirst, 0, e.Total
 	e.put(g.mem[g.n:], b[:min(len(b), batchFirst)])
-	copy(g.mem[g.n+entryHeaderSize:], b)
+	bulk.Copy(g.mem[g.n+entryHeaderSize:], b)
+	size := entryHeaderSize + len(b)
+	bulk.Expect(g.mem[min(g.n+2*size, len(g.mem)):], size) // the entry after the next
 	j.stats.Copied += uint64(len(b))
 	g.add(len(b), !e.whole())
 	return true

@@ -90,8 +90,8 @@ func (j *Journal) Recycle(n int) {
 	j.used = j.used[:k]
 }
 
-// room is how many bytes of entries the files can take before one comes back.
-func (j *Journal) room() int64 {
+// Room is how many bytes of entries the files can take before one comes back.
+func (j *Journal) Room() int64 {
 	n := j.freeSize - int64(len(j.free))*(fileHeaderSize+minRoom)
 	if j.cur != nil {
 		n += j.cur.left() - minRoom
@@ -112,7 +112,7 @@ func (j *Journal) Size() (total, used int64) { return j.total, j.usedSize }
 
 // Short says that a checkpoint is due, to give files back.
 func (j *Journal) Short() bool {
-	return len(j.used) > 0 && (2*j.usedSize > j.total || len(j.free) == 0 && !j.making.on || j.want > j.room())
+	return len(j.used) > 0 && (2*j.usedSize > j.total || len(j.free) == 0 && !j.making.on || j.want > j.Room())
 }
 
 // Need is how much room a payload takes at most.
@@ -126,7 +126,7 @@ func (j *Journal) Need(bytes int64) int64 {
 
 // HasRoom says whether so much fits. Where it does not, more room is made.
 func (j *Journal) HasRoom(need int64) bool {
-	if j.room() >= need {
+	if j.Room() >= need {
 		return true
 	}
 	j.want = max(j.want, need)
@@ -209,7 +209,7 @@ func (j *Journal) grow() bool {
 	}
 	short := len(j.free) == 0 && (j.cur == nil || j.now.Sub(j.cur.begun) < quickFill ||
 		j.cur.left() < j.cur.size/2)
-	if !short && j.want <= j.room() {
+	if !short && j.want <= j.Room() {
 		return false
 	}
 	size := max(j.o.File, min(j.total/2, maxGrowth), 2*j.want)
@@ -229,7 +229,7 @@ func (j *Journal) newFile(size int64) *file {
 
 // hurried says that the ring will soon be, or is, at its end.
 func (j *Journal) hurried() bool {
-	return j.want > j.room() || len(j.free) == 0 && (j.cur == nil || j.cur.left() < j.cur.size/2)
+	return j.want > j.Room() || len(j.free) == 0 && (j.cur == nil || j.cur.left() < j.cur.size/2)
 }
 
 // Made takes the answer of a step.
@@ -272,7 +272,7 @@ func (j *Journal) Next(stop bool) clock.Instant {
 // freeSooner ends the current file early when a request waits for more room than
 // the free ones have: a checkpoint can then give it back.
 func (j *Journal) freeSooner() {
-	if j.want > j.room() && len(j.used) == 0 && len(j.free) > 0 && j.cur != nil &&
+	if j.want > j.Room() && len(j.used) == 0 && len(j.free) > 0 && j.cur != nil &&
 		j.cur.pos > fileHeaderSize && j.gather.n == 0 {
 		j.nextFile()
 	}
