@@ -9,10 +9,12 @@ package journal
 // the load, so a shard keeps trying both.
 
 const (
-	stepTrial   = 16 // every so many commits one goes the other way, which costs little
+	stepTrial   = 64 // every so many commits one goes the other way, which costs little
 	stepReturn  = 96 // the same while two steps are usual: one may cost a lot then
-	stepWeight  = 16 // a commit moves its mean by 1/16 of the difference
 	stepCeiling = 16 // times the lesser mean: longer is the disk's doing, whichever way
+	// A commit moves its mean by so small a part of the difference. Of the usual way there are many, and a few that
+	// met a stall must not outweigh them: the dearer way would be kept for thousands.
+	stepWeight, trialWeight = 64, 8
 )
 
 // syncMode chooses how a shard's commits are made durable.
@@ -60,7 +62,11 @@ func (st *syncMode) took(nanos int64) {
 		return
 	}
 	nanos = min(nanos, stepCeiling*min(one, two))
-	st.mean[way] += (nanos - st.mean[way]) / stepWeight
+	weight := int64(stepWeight)
+	if st.trial {
+		weight = trialWeight
+	}
+	st.mean[way] += (nanos - st.mean[way]) / weight
 	one, two = st.mean[0], st.mean[1]
 	if st.two {
 		st.two = two < one

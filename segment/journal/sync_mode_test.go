@@ -36,25 +36,28 @@ func TestStepsFollowWhatIsQuicker(t *testing.T) {
 	}
 }
 
+// A few slow commits change nothing, many do soon, and not for much longer than they last.
 func TestStepsBearAStall(t *testing.T) {
-	var st syncMode
-	for i := range 1000 {
-		st.begin()
-		switch {
-		case i == 500:
-			st.took(900_000_000)
-		case st.inTwo():
-			st.took(105_000)
-		default:
-			st.took(80_000)
+	for _, c := range []struct{ slow, least, most int }{{1, 0, 0}, {4, 0, 0}, {16, 1, 25 * stepReturn}} {
+		var st syncMode
+		changed := 0
+		for i := range 10_000 {
+			st.begin()
+			switch {
+			case st.inTwo():
+				st.took(105_000)
+			case i >= 500 && i < 500+c.slow:
+				st.took(900_000_000)
+			default:
+				st.took(80_000)
+			}
+			if st.two {
+				changed++
+			}
 		}
-	}
-	for n := 0; st.two; n++ {
-		if n > 50*stepReturn {
-			t.Fatalf("one stall of the disk made all further commits take two steps: %v", st.mean)
+		if changed < c.least || changed > c.most {
+			t.Errorf("after %d slow commits two steps were usual for %d", c.slow, changed)
 		}
-		st.begin()
-		st.took(map[bool]int64{false: 80_000, true: 105_000}[st.inTwo()])
 	}
 }
 
