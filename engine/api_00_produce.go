@@ -71,8 +71,10 @@ func (c *Core) planTopic(t *produceTask, rq *hot.ProduceRequest, view *authz.Vie
 		refuse = protocol.TopicAuthorizationFailed
 	}
 	for rq.NextPartition() {
-		p := producePart{core: -1, base: -1, millis: -1, logStart: -1, records: rq.Partition.Records}
-		p.tp.Partition = rq.Partition.Index
+		t.parts = t.parts[:len(t.parts)+1] // there is room, and it is cleared: a part is too large to be copied
+		p := &t.parts[len(t.parts)-1]
+		p.core, p.base, p.millis, p.logStart = -1, -1, -1, -1
+		p.tp.Partition, p.records = rq.Partition.Index, rq.Partition.Records
 		switch {
 		case refuse != protocol.None:
 			p.code = refuse
@@ -95,7 +97,6 @@ func (c *Core) planTopic(t *produceTask, rq *hot.ProduceRequest, view *authz.Vie
 		if p.code != protocol.None && c.firsts != nil && !denied { // a stranger must not hold up a producer
 			c.firsts.overtakes(c.now.Mono, rq, true)
 		}
-		t.parts = append(t.parts, p)
 	}
 	return remote
 }
@@ -375,8 +376,8 @@ func (c *Core) finishProduce(t *produceTask) {
 		return
 	}
 	c.net.MeterAcked(cn)
-	if b := c.net.Buffer(cn, t.answerMax()+c.scratch.hints.bytes); b != nil {
-		c.net.Respond(cn, t.to, b, c.encodeProduce(t, b.Mem[:0], c.net.ThrottleMillis(cn)))
+	if mem := c.net.Room(cn, t.to, t.answerMax()+c.scratch.hints.bytes); mem != nil {
+		c.net.Respond(cn, t.to, c.encodeProduce(t, mem, c.net.ThrottleMillis(cn)))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"millrace/internal/admin/status"
+	"millrace/internal/arena"
 	"millrace/internal/clock"
 	"millrace/netio"
 	"millrace/protocol"
@@ -145,6 +146,29 @@ func TestResponsesAreBounded(t *testing.T) {
 	}
 	if w.s.Buffer(cn, 1<<20) != nil || cn.open() {
 		t.Error("a large response beside as many as there may be")
+	}
+}
+
+// Small responses that follow each other share their memory and go out as one piece, in whatever turn they come.
+func TestSmallResponsesLieTogether(t *testing.T) {
+	w := newWorld(t, 64<<20)
+	k := w.connect(1)
+	for i := range int32(5) {
+		k.in = append(k.in, request(protocol.Produce, i, "c", 10)...)
+	}
+	w.run()
+	for _, size := range []int{1000, 1000, 1000, 2000} {
+		w.answer(0, size)
+	}
+	if w.turn(0); len(k.send.Vec) != 2 || w.s.responses != 2*arena.MinSize {
+		t.Fatalf("%d pieces, %d bytes held", len(k.send.Vec), w.s.responses)
+	}
+	w.turn(3500)
+	if w.answer(0, 100); w.s.responses != arena.MinSize {
+		t.Fatalf("%d bytes held", w.s.responses)
+	}
+	if w.run(); !slices.Equal(k.correlations(), []int32{0, 1, 2, 3, 4}) || w.s.responses != 0 {
+		t.Fatalf("responses are wrong, or %d bytes are left", w.s.responses)
 	}
 }
 

@@ -105,6 +105,8 @@ func (s *Set) lineUp(cn *Conn) {
 			}
 		case r.pieces != nil:
 			out.pieces = append(out.pieces, r.pieces...)
+		case len(out.pieces) > 0 && due.at(out.queued-1).buf == r.buf:
+			out.pieces[len(out.pieces)-1].Len += uint64(len(r.mem)) // it lies behind that one
 		default:
 			out.pieces = append(out.pieces, Piece(r.mem))
 		}

@@ -25,7 +25,7 @@ type response struct {
 	state   responseState
 	key     protocol.Key
 	task    any         // who is told when it is out, or its client gone: Set.Released
-	buf     *arena.Buf  // has mem
+	buf     *arena.Buf  // has mem, and perhaps that of its neighbours
 	mem     []byte      // what is sent
 	pieces  []netio.Vec // or these, which the task keeps
 	size    int
@@ -82,10 +82,27 @@ func (s *Set) Find(to Ref) *Conn {
 // Attach names the task of a response: Released tells when it is out, or its client is gone.
 func (s *Set) Attach(to Ref, task any) { s.get(to.slot, to.gen).due.at(to.seq).task = task }
 
-// Respond has a response sent that was written into the memory of Buffer.
-func (s *Set) Respond(cn *Conn, to Ref, buf *arena.Buf, mem []byte) {
+// Room is memory to append a response of up to n bytes to, which Respond has to get at once; nil as for Buffer. A small
+// one lies behind the one before it, so that many go out as one piece, and do not take a page each.
+func (s *Set) Room(cn *Conn, to Ref, n int) []byte {
 	r := cn.due.at(to.seq)
-	r.buf, r.mem, r.size = buf, mem, len(mem)
+	if before := cn.due.at(to.seq - 1); to.seq != cn.due.held && before.mem != nil {
+		if rest := before.mem[len(before.mem):]; cap(rest) >= n && len(before.buf.Mem) == arena.MinSize {
+			r.buf = before.buf
+			r.buf.Hold()
+			return rest
+		}
+	}
+	if r.buf = s.Buffer(cn, n); r.buf == nil {
+		return nil
+	}
+	return r.buf.Mem[:0]
+}
+
+// Respond has a response sent that was appended to the memory of Room.
+func (s *Set) Respond(cn *Conn, to Ref, mem []byte) {
+	r := cn.due.at(to.seq)
+	r.mem, r.size = mem, len(mem)
 	s.done(cn, r, responseReady)
 }
 
@@ -97,14 +114,14 @@ func (s *Set) RespondPieces(cn *Conn, to Ref, buf *arena.Buf, pieces []netio.Vec
 	s.done(cn, r, responseReady)
 }
 
-// RespondCopy sends a frame that is not in the memory of Buffer.
+// RespondCopy sends a frame that is not in the memory of Room.
 func (s *Set) RespondCopy(to Ref, frame []byte) {
 	cn := s.Find(to)
 	if cn == nil {
 		return
 	}
-	if b := s.Buffer(cn, len(frame)); b != nil {
-		s.Respond(cn, to, b, b.Mem[:copy(b.Mem, frame)])
+	if mem := s.Room(cn, to, len(frame)); mem != nil {
+		s.Respond(cn, to, append(mem, frame...))
 	}
 }
 
@@ -142,7 +159,9 @@ func (s *Set) drop(r *response) {
 		s.promised--
 	}
 	if r.buf != nil {
-		s.responses -= int64(len(r.buf.Mem))
+		if r.buf.Refs() == 1 {
+			s.responses -= int64(len(r.buf.Mem))
+		}
 		s.core.Pool.Release(r.buf)
 	}
 	s.copied -= int64(r.copied)
