@@ -193,6 +193,9 @@ func (f *feed) enqueue() {
 	}
 }
 
+// awaits says that records are to be sent which a commit waits for.
+func (k *sink) awaits() bool { return k.lanes[awaited].Len() > 0 }
+
 // fill sends a piece of each feed in turn. Unless all is due, only of those that were.
 func (k *sink) fill(all bool) {
 	for i := range k.lanes {

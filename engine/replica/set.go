@@ -135,7 +135,8 @@ func (s *Set) Send() {
 	shard := s.o.Shard
 	due := shard.Commits() != s.commits || shard.Staged() == shard.Durable()
 	s.commits = shard.Commits()
-	if s.now.Mono >= s.highsAt {
+	// High goes along with other records where it can: alone it wakes both sides once more.
+	if s.now.Mono >= s.highsAt || due && len(s.highs) > 0 && slices.ContainsFunc(s.sinks, (*sink).awaits) {
 		for _, f := range s.highs {
 			if f.behindHigh = false; f.of != nil && f.high < f.of.Log.Marks().High {
 				f.enqueue()
