@@ -68,7 +68,8 @@ const hugeFrom = 256
 // memory.
 func (c *Core) storage() {
 	if n := c.pool.Want(); n > 0 {
-		c.work(func() any { return arena.Prepare(n) }, func(c *Core, v any) { c.pool.Supply(v.([][]byte)) })
+		c.jobs = append(c.jobs, Job{Computes: true, Run: func() any { return arena.Prepare(n) },
+			Then: func(c *Core, v any) { c.pool.Supply(v.([][]byte)) }})
 	}
 	if c.stats.FileOps >= hugeFrom {
 		if early := c.pool.Early(); early != nil {

@@ -37,7 +37,7 @@ func (p *Pool) Want() int {
 
 // Early is the memory that a pool took while it was small, for Collapse. It is told once, when it has grown.
 func (p *Pool) Early() (early [][]byte) {
-	if p.grown || p.mapped < aheadFrom {
+	if p.grown || p.wanting || p.mapped < aheadFrom { // not beside Prepare, whose lock it would wait for
 		return nil
 	}
 	p.grown = true
@@ -57,14 +57,21 @@ func (p *Pool) Early() (early [][]byte) {
 // Collapse asks for huge pages in place of small ones (Linux 6.1). What a pool took first is what it uses most, and a
 // write from small pages is pinned page by page and reaches the disk in as many pieces. Any thread may call it: no
 // byte changes, so it does no harm either if the memory was given back meanwhile.
+//
+// The kernel locks the address space meanwhile, and a core that meets the lock waits: so it is one page at a time.
 func Collapse(early [][]byte) {
-	for try := 0; try < collapseTries && len(early) > 0; try++ {
-		if try > 0 {
-			time.Sleep(collapsePause)
+	var left [][]byte
+	for _, mem := range early {
+		_ = unix.Madvise(mem, unix.MADV_HUGEPAGE)
+		skip := int(-uintptr(unsafe.Pointer(&mem[0])) % hugePage)
+		for ; skip+hugePage <= len(mem); skip += hugePage {
+			left = append(left, mem[skip:skip+hugePage])
 		}
-		early = slices.DeleteFunc(early, func(mem []byte) bool {
-			_ = unix.Madvise(mem, unix.MADV_HUGEPAGE)
-			return unix.Madvise(mem, unix.MADV_COLLAPSE) != unix.EAGAIN
+	}
+	for try := 0; try < collapseTries && len(left) > 0; try++ {
+		left = slices.DeleteFunc(left, func(page []byte) bool {
+			time.Sleep(collapsePause)
+			return unix.Madvise(page, unix.MADV_COLLAPSE) != unix.EAGAIN
 		})
 	}
 }
@@ -95,8 +102,11 @@ func Prepare(n int) [][]byte {
 		_ = unix.MunmapPtr(unsafe.Add(base, size), rest)
 	}
 	mem := unsafe.Slice((*byte)(base), size)
-	_ = unix.Madvise(mem, unix.MADV_HUGEPAGE)       // a wish: some kernels have none
-	_ = unix.Madvise(mem, unix.MADV_POPULATE_WRITE) // from 5.14 on; else the first touch does it
+	_ = unix.Madvise(mem, unix.MADV_HUGEPAGE) // a wish: some kernels have none
+	// In pieces: whoever changes the address space waits for the call, and everybody else behind that one.
+	for page := range slices.Chunk(mem, hugePage) {
+		_ = unix.Madvise(page, unix.MADV_POPULATE_WRITE) // from 5.14 on; else the first touch does it
+	}
 	slabs := make([][]byte, n)
 	for i := range slabs {
 		slabs[i] = mem[i*slabSize : (i+1)*slabSize : (i+1)*slabSize]
