@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
@@ -14,7 +13,6 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
-	"millrace/internal/arena"
 	"millrace/internal/invariant"
 	"millrace/internal/mutant"
 )
@@ -61,54 +59,13 @@ func (v View) Inflate(dst []byte, limit int) ([]byte, error) {
 	case Snappy:
 		return inflateSnappy(dst[:0], src, limit)
 	case LZ4:
-		return readAll(dst[:0], lz4.NewReader(bytes.NewReader(src)), limit)
+		r := lz4.NewReader(bytes.NewReader(src))
+		defer r.Reset(nil) // its blocks go back to the library's pool
+		return readAll(dst[:0], r, limit)
 	case Zstd:
 		return inflateZstd(dst[:0], src, limit)
 	}
 	return nil, ErrCodec
-}
-
-// heapInflated is more than nearly all honest batches become.
-const heapInflated = 4 << 20
-
-// largeInflations bounds the memory and the processors that bombs take.
-var largeInflations = make(chan struct{}, max(1, runtime.NumCPU()/4))
-
-// borrowInflated is Inflate for what clients send. What becomes large lies off the heap until free is called: buffers
-// that double and wait for the collector would take several times the limit.
-func (v View) borrowInflated(limit int) (plain []byte, free func(), err error) {
-	if plain, err = v.Inflate(nil, min(limit, heapInflated)); !errors.Is(err, ErrTooBig) || limit <= heapInflated {
-		return plain, func() {}, err
-	}
-	r := room{unmap: func() {}}
-	select {
-	case largeInflations <- struct{}{}:
-	case r = <-handedOn:
-	}
-	if len(r.mem) <= limit {
-		r.unmap()
-		r.mem, r.unmap = arena.Alone(limit + 1)
-	}
-	plain, err = v.Inflate(r.mem[:0:limit+1], limit)
-	return plain, r.leave, err
-}
-
-// room is the memory of a large inflation.
-type room struct {
-	mem   []byte
-	unmap func()
-}
-
-var handedOn = make(chan room)
-
-// leave hands it to who waits: its first touch costs more than inflating.
-func (r room) leave() {
-	select {
-	case handedOn <- r:
-	default:
-		r.unmap()
-		<-largeInflations
-	}
 }
 
 // readAll appends all of r to dst, growing by what really arrives.
