@@ -108,4 +108,16 @@ func raiseFiles() {
 		l.Cur = l.Max
 		_ = unix.Setrlimit(unix.RLIMIT_NOFILE, &l)
 	}
+	go growFiles(int(min(l.Cur, filesAhead)))
+}
+
+// filesAhead descriptors take a megabyte of the kernel's memory.
+const filesAhead = 1 << 17
+
+// growFiles has the kernel make its table of descriptors large at once. Else it doubles it whenever it is full, and the
+// core that accepts a connection then stands still for 10 to 60 ms (an RCU grace period).
+func growFiles(n int) {
+	if fd, err := unix.FcntlInt(uintptr(unix.Stderr), unix.F_DUPFD_CLOEXEC, n-1); err == nil {
+		_ = unix.Close(fd)
+	}
 }
