@@ -80,12 +80,16 @@ func (m *mover) run(ctx context.Context, drained int32) error {
 		fmt.Fprintln(m.progress, "nothing was done: --execute does it")
 		return err
 	}
+	during, after, err := m.throttles(ctx, l, moves)
+	if err != nil {
+		return err
+	}
 	var refusal error // of some moves: the others are waited for, and the throttle goes
 	for _, step := range []func() error{
-		func() error { return m.limit(ctx, l, moves, kmsg.IncrementalAlterConfigOpSet) },
+		func() error { return m.limit(ctx, during) },
 		func() error { refusal = m.reassign(ctx, moves); return nil },
 		func() error { return m.await(ctx, len(moves)) },
-		func() error { return m.limit(ctx, l, moves, kmsg.IncrementalAlterConfigOpDelete) },
+		func() error { return m.limit(ctx, after) },
 	} {
 		if err := step(); err != nil {
 			return cmp.Or(refusal, err)
@@ -101,7 +105,7 @@ func (m *mover) plan(l *layout, drained int32) ([]*balance.Partition, error) {
 		switch {
 		case b.ID == drained || b.Fenced && b.Replicas == 0:
 		case b.Fenced:
-			return nil, Failed("broker %d is fenced: start it, drain it, or unregister it first", b.ID)
+			return nil, Failed("broker %d is fenced: start it, drain it, or unregister it with --force first", b.ID)
 		default:
 			brokers = append(brokers, balance.Broker{ID: b.ID, Rack: b.Rack})
 		}
@@ -118,30 +122,51 @@ func (m *mover) plan(l *layout, drained int32) ([]*balance.Partition, error) {
 	return slices.DeleteFunc(append([]*balance.Partition{}, l.parts...), same), nil
 }
 
-// limit sets Kafka's throttles, or deletes them.
-func (m *mover) limit(
-	ctx context.Context, l *layout, moves []*balance.Partition, op kmsg.IncrementalAlterConfigOp,
-) error {
+type configChanges = []kmsg.IncrementalAlterConfigsRequestResource
+
+// throttles are the changes that set Kafka's throttles, and those that put back what an operator had set.
+func (m *mover) throttles(ctx context.Context, l *layout, moves []*balance.Partition) (
+	during, after configChanges, err error) {
 	if m.throttle <= 0 {
-		return nil
+		return nil, nil, nil
 	}
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	add := func(kind kmsg.ConfigResourceType, of, name, value string) {
-		req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
-			ResourceType: kind, ResourceName: of, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-				{Name: "leader.replication.throttled." + name, Op: op, Value: &value},
-				{Name: "follower.replication.throttled." + name, Op: op, Value: &value}}})
+	add := func(kind kmsg.ConfigResourceType, own kmsg.ConfigSource, of, name, value string) {
+		names := []string{"leader.replication.throttled." + name, "follower.replication.throttled." + name}
+		rows, failed := m.describeConfigs(ctx, kind, of, names)
+		err = cmp.Or(err, failed)
+		set := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: of}
+		back := set
+		for _, name := range names {
+			change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value}
+			set.Configs, change.Op = append(set.Configs, change), kmsg.IncrementalAlterConfigOpDelete
+			for _, r := range rows {
+				if r.Name == name && r.Source == own.String() {
+					change.Op, change.Value = kmsg.IncrementalAlterConfigOpSet, &r.Value
+				}
+			}
+			back.Configs = append(back.Configs, change)
+		}
+		during, after = append(during, set), append(after, back)
 	}
 	for _, b := range l.Brokers {
 		if !b.Fenced {
-			add(kmsg.ConfigResourceTypeBroker, fmt.Sprint(b.ID), "rate", fmt.Sprint(m.throttle))
+			add(kmsg.ConfigResourceTypeBroker, kmsg.ConfigSourceDynamicBrokerConfig, fmt.Sprint(b.ID), "rate",
+				fmt.Sprint(m.throttle))
 		}
 	}
 	for i, p := range moves {
 		if i == 0 || p.Topic != moves[i-1].Topic {
-			add(kmsg.ConfigResourceTypeTopic, p.Topic, "replicas", "*")
+			add(kmsg.ConfigResourceTypeTopic, kmsg.ConfigSourceDynamicTopicConfig, p.Topic, "replicas", "*")
 		}
 	}
+	return during, after, err
+}
+
+func (m *mover) limit(ctx context.Context, changes configChanges) error {
+	if changes == nil {
+		return nil
+	}
+	req := &kmsg.IncrementalAlterConfigsRequest{Resources: changes}
 	resp, err := Ask[*kmsg.IncrementalAlterConfigsResponse](ctx, m.App, req)
 	for i := 0; err == nil && i < len(resp.Resources); i++ {
 		if r := resp.Resources[i]; r.ErrorCode != 0 {

@@ -193,7 +193,35 @@ func clusterVoters(a *App) *cobra.Command {
 }
 
 func clusterUnregister(a *App) *cobra.Command {
-	return ofNode(a, "unregister", "Forget a broker that is drained and stopped",
-		func(id int32) kmsg.Request { return &kmsg.UnregisterBrokerRequest{BrokerID: id} },
-		func(r *kmsg.UnregisterBrokerResponse) (int16, *string) { return r.ErrorCode, r.ErrorMessage })
+	cmd := &cobra.Command{Use: "unregister NODE", Short: "Forget a broker that is drained and stopped"}
+	force := cmd.Flags().Bool("force", false, "also if it has replicas: it is lost for good")
+	return a.Verb(cmd, func(ctx context.Context, args []string) error {
+		id, err := nodeID(args[0])
+		if err == nil && !*force {
+			err = a.drained(ctx, id)
+		}
+		if err != nil {
+			return err
+		}
+		resp, err := Ask[*kmsg.UnregisterBrokerResponse](ctx, a, &kmsg.UnregisterBrokerRequest{BrokerID: id})
+		if err != nil {
+			return err
+		}
+		return a.Statuses("NODE", []Status{Coded(args[0], resp.ErrorCode, resp.ErrorMessage)})
+	})
+}
+
+// drained is an error if a broker has replicas.
+func (a *App) drained(ctx context.Context, id int32) error {
+	l, err := a.layout(ctx)
+	if err != nil {
+		return err
+	}
+	for _, b := range l.Brokers {
+		if b.ID == id && b.Replicas > 0 {
+			return Failed("broker %d has %d replicas: 'millrace cluster drain %d' moves them, --force gives them up",
+				id, b.Replicas, id)
+		}
+	}
+	return nil
 }

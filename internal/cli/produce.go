@@ -72,7 +72,8 @@ func (pf *produceFlags) options(topic string) ([]kgo.Opt, error) {
 	}
 	opts = append(opts, kgo.ProducerBatchCompression(codec))
 	switch pf.acks {
-	case -1:
+	case -1: // else it would wait for ever for a broker that died with a request
+		opts = append(opts, kgo.AllowIdempotentProduceCancellation())
 	case 0:
 		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
 	case 1:

@@ -3,10 +3,12 @@ package broker
 import (
 	"bytes"
 	"errors"
+	"io"
 	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 )
 
 // cli runs a command of the binary against the broker.
@@ -58,6 +60,29 @@ func TestProduceTakesTheLastLine(t *testing.T) {
 	}
 	if _, out, _ := p.cli(t, "", "topic", "consume", "a", "-e"); out != "one\nhello\n" {
 		t.Errorf("%q", out)
+	}
+}
+
+// The command ends when its broker dies with a request.
+func TestProduceOutlivesItsBroker(t *testing.T) {
+	t.Parallel()
+	p := Start(t, "", small...)
+	cmd := exec.CommandContext(within(t, time.Minute), Binary(t), "topic", "produce", "a", "--brokers", p.Addr)
+	in, errIn := cmd.StdinPipe()
+	out, errOut := cmd.StdoutPipe()
+	must(t, errors.Join(errIn, errOut, cmd.Start()))
+	go func() {
+		for err := error(nil); err == nil; {
+			_, err = io.WriteString(in, "again and again\n")
+		}
+	}()
+	_, err := io.CopyN(io.Discard, out, 1<<20)
+	must(t, err)
+	p.Kill()
+	in.Close()
+	_, _ = io.Copy(io.Discard, out)
+	if _ = cmd.Wait(); cmd.ProcessState.ExitCode() != 1 {
+		t.Errorf("it ends with %v", cmd.ProcessState)
 	}
 }
 

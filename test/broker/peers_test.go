@@ -47,10 +47,14 @@ func (c trio) start() trio {
 	return c
 }
 
+func (c trio) try(line string) (code int, out, errs string) {
+	p := &Process{Broker: &process.Broker{Addr: strings.Join(c.Addrs(), ",")}}
+	return p.cli(c.t, "", strings.Fields(line)...)
+}
+
 func (c trio) do(line string) string {
 	c.t.Helper()
-	p := &Process{Broker: &process.Broker{Addr: strings.Join(c.Addrs(), ",")}}
-	code, out, errs := p.cli(c.t, "", strings.Fields(line)...)
+	code, out, errs := c.try(line)
 	if code != 0 {
 		c.t.Fatalf("%s: code %d\n%s%s", line, code, out, errs)
 	}
@@ -114,7 +118,17 @@ func TestBrokerIsReplaced(t *testing.T) {
 	if c.start().do("cluster balance"); c.replicasOn(4) != 0 {
 		t.Fatal("a dry run has moved replicas")
 	}
-	c.do("cluster balance --execute --throttle 1000000")
+	c.do("config set broker 1 leader.replication.throttled.rate=7654321")
+	rates := func() string { return c.do("config describe broker 1") }
+	await(t, "an operator's throttle", func() bool { return strings.Contains(rates(), "7654321") })
+	c.do("cluster balance --execute --throttle 1234567")
+	await(t, "that throttle alone", func() bool {
+		now := rates()
+		return strings.Contains(now, "7654321") && !strings.Contains(now, "1234567")
+	})
+	if code, _, errs := c.try("cluster unregister 2"); code != 1 || !strings.Contains(errs, "drain 2") {
+		t.Fatalf("a broker with replicas is unregistered: code %d, %s", code, errs)
+	}
 	await(t, "a quarter of the replicas", func() bool { return c.replicasOn(4) == 3 })
 	for _, line := range []string{"drain 2 --execute", "voters add 4", "voters remove 2"} {
 		c.do("cluster " + line)
