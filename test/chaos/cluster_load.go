@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"maps"
 	"math/rand/v2"
 	"os/exec"
@@ -48,6 +49,13 @@ func startClusterLoad(ctx context.Context, c *brokers.Cluster) (*clusterLoad, er
 	l.ctx, l.cancel = context.WithCancel(ctx)
 	if err := c.Create(ctx, clusterTopic, clusterPartitions, "segment.bytes", "1048576"); err != nil {
 		return l, err
+	}
+	for _, n := range c.Nodes { // kcat believes the first broker that has not heard of the topic
+		for m, err := n.Metadata(); err != nil || len(m.Topics) == 0; m, err = n.Metadata() {
+			if time.Sleep(20 * time.Millisecond); !n.Runs() || ctx.Err() != nil {
+				return l, fmt.Errorf("node %d does not hear of the topic: %v", n.ID, err)
+			}
+		}
 	}
 	for i := range 2 {
 		l.writers.Go(func() { l.produce(fmt.Sprint("producer-", i)) })
@@ -218,20 +226,30 @@ func (l *clusterLoad) kcatProduce() error {
 	return nil
 }
 
+// kcatConsume returns when kcat has read something: until then it gives up at the first broker that fails it.
 func (l *clusterLoad) kcatConsume() error {
 	cmd := l.kcat("-C", "-q", "-u", "-m", "60", "-o", "beginning", "-f", "%p %o %k\n", "-X", "fetch.min.bytes=20000")
+	var said strings.Builder
+	cmd.Stderr = &said
 	out, err := cmd.StdoutPipe()
 	if err := cmp.Or(err, cmd.Start()); err != nil {
 		return err
 	}
 	l.expect("kcat")
+	defer time.AfterFunc(time.Minute, l.cancel).Stop()
+	lines := bufio.NewScanner(out)
+	if !lines.Scan() {
+		return fmt.Errorf("kcat reads nothing: %v: %s", cmd.Wait(), &said)
+	}
 	l.readers.Go(func() {
-		for lines := bufio.NewScanner(out); lines.Scan(); {
+		for more := true; more; more = lines.Scan() {
 			var r ops.Record
 			_, _ = fmt.Sscan(lines.Text(), &r.Partition, &r.Offset, &r.Value) // else it is a phantom
 			l.note(ops.Op{Process: "kcat", Polls: []ops.Record{r}})
 		}
-		_ = cmd.Wait() // it is killed
+		if err := cmd.Wait(); l.ctx.Err() == nil { // else it was killed
+			log.Printf("kcat has ended by itself: %v: %s", err, &said)
+		}
 	})
 	return nil
 }

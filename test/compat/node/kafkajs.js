@@ -313,6 +313,10 @@ async function admin () {
     equal([described.groups[0].state, described.groups[0].members.length], ['Stable', 1],
       'described group')
     await consumer.disconnect()
+    if (process.env.ROLLING) { // kafkajs says nothing when its LeaveGroup meets a coordinator that has moved
+      await eventually('the member has left, or its session is over',
+        async () => (await a.describeGroups([group])).groups[0].state === 'Empty', 60000)
+    }
     if (!(await a.listGroups()).groups.some(g => g.groupId === group)) fail('group not listed')
     await a.setOffsets({ groupId: group, topic, partitions: [{ partition: 0, offset: '3' }] })
     const kept = await a.fetchOffsets({ groupId: group, topics: [topic] })

@@ -64,7 +64,10 @@ var javaCases = []javaCase{
 		{class: topicCommand, args: "--list", not: "@topic"},
 	}},
 	{"kafka-consumer-groups", 2, []step{
-		{class: consoleIn, args: "--topic @topic", in: strings.Repeat("line\n", 100)},
+		// To both partitions: the consumer ends with the last record, and commits only where it has begun to read.
+		{class: consoleIn, args: "--topic @topic --command-property " +
+			"partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner",
+			in: strings.Repeat("line\n", 100)},
 		{class: consoleOut, args: fromBeginning + "100 --group @group"},
 		{class: groupCommand, args: "--list", want: []string{`(?m)^@group$`}},
 		{class: groupCommand, args: "--describe --group @group", want: []string{
