@@ -56,8 +56,8 @@ func (s *suite) admin(ctx context.Context) error {
 		{"delete", func() error { return a.remove(ctx) }},
 		{"the topic is gone", becomes(ctx, 0, a.partitions)},
 	} {
-		if err := step.do(); err != nil {
-			return fmt.Errorf("%s: %w", step.name, err)
+		if err := eventually(ctx, step.name, func() (bool, error) { return true, step.do() }); err != nil {
+			return err
 		}
 	}
 	return nil

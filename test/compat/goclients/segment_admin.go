@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -85,9 +86,9 @@ func (a segmentAdmin) committed(ctx context.Context) (offsets [4]int64, err erro
 		return offsets, err
 	}
 	for _, p := range kept.Topics[a.topic] {
-		offsets[p.Partition] = p.CommittedOffset
+		offsets[p.Partition], err = p.CommittedOffset, cmp.Or(err, p.Error)
 	}
-	return offsets, nil
+	return offsets, cmp.Or(kept.Error, err)
 }
 
 func (a segmentAdmin) members(ctx context.Context) (string, error) {
@@ -95,7 +96,7 @@ func (a segmentAdmin) members(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprint(d.Groups[0].GroupState, " ", len(d.Groups[0].Members)), nil
+	return fmt.Sprint(d.Groups[0].GroupState, " ", len(d.Groups[0].Members)), d.Groups[0].Error
 }
 
 func (a segmentAdmin) listed(ctx context.Context) (bool, error) {
@@ -104,13 +105,16 @@ func (a segmentAdmin) listed(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	ours := func(g kafka.ListGroupsResponseGroup) bool { return g.GroupID == a.group }
-	return slices.ContainsFunc(all.Groups, ours), nil
+	return slices.ContainsFunc(all.Groups, ours), all.Error
 }
 
 func (a segmentAdmin) reset(ctx context.Context, offset int64) error {
-	_, err := a.OffsetCommit(ctx, &kafka.OffsetCommitRequest{GroupID: a.group, GenerationID: -1,
+	done, err := a.OffsetCommit(ctx, &kafka.OffsetCommitRequest{GroupID: a.group, GenerationID: -1,
 		Topics: map[string][]kafka.OffsetCommit{a.topic: {{Offset: offset}}}})
-	return err
+	if err != nil {
+		return err
+	}
+	return done.Topics[a.topic][0].Error
 }
 
 func (a segmentAdmin) removeGroup(ctx context.Context) error {
