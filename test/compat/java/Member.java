@@ -28,6 +28,7 @@ public class Member {
         if (!System.getenv("INSTANCE").isEmpty()) p.put("group.instance.id", System.getenv("INSTANCE"));
         if (!server) {
             p.put("heartbeat.interval.ms", "500");
+            p.put("session.timeout.ms", "10000"); // as the others: it begins anew whenever the coordinator moves
             p.put("partition.assignment.strategy", "org.apache.kafka.clients.consumer.RangeAssignor");
         }
         Thread quit = new Thread(() -> {
