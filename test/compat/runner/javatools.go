@@ -68,7 +68,7 @@ var javaCases = []javaCase{
 		{class: consoleIn, args: "--topic @topic --command-property " +
 			"partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner",
 			in: strings.Repeat("line\n", 100)},
-		{class: consoleOut, args: fromBeginning + "100 --group @group"},
+		{class: consoleOut, args: fromBeginning + "100 --group @group --command-property session.timeout.ms=6000"},
 		{class: groupCommand, args: "--list", want: []string{`(?m)^@group$`}},
 		{class: groupCommand, args: "--describe --group @group", want: []string{
 			`@group\s+@topic\s+0\s+.*\d+\s+\d+\s+0`, `@group\s+@topic\s+1\s+.*\d+\s+\d+\s+0`}},
@@ -190,10 +190,24 @@ func (c *campaign) javaCase(ctx context.Context, j *javaCase) error {
 	return nil
 }
 
+// looks are the arguments of tools that change nothing.
+var looks = regexp.MustCompile(`(^|[ -])(list|describe|find-hanging)\b`)
+
+// step asks again what has only looked at a cluster that is being restarted: a tool that asks all brokers fails with
+// one of them, and a member whose LeaveGroup was lost stays for its session.
 func (c *campaign) step(ctx context.Context, s *step, names []string) error {
-	if c.broker.rolls() {
-		s = s.ofThree()
+	if !c.broker.rolls() {
+		return c.stepOnce(ctx, s, names)
 	}
+	for late := time.Now().Add(6 * rollEach); ; {
+		err := c.stepOnce(ctx, s.ofThree(), names)
+		if err == nil || s.args != "" && !looks.MatchString(s.args) || ctx.Err() != nil || time.Now().After(late) {
+			return err
+		}
+	}
+}
+
+func (c *campaign) stepOnce(ctx context.Context, s *step, names []string) error {
 	plain := strings.NewReplacer(names...)
 	if s.file != "" {
 		if err := os.WriteFile(names[len(names)-1], []byte(plain.Replace(s.file)), 0o600); err != nil {
