@@ -1,6 +1,7 @@
 """The aiokafka suite."""
 
 import asyncio
+import os
 import time
 
 import aiokafka
@@ -15,6 +16,8 @@ PARTITIONS, RECORDS = fixture()
 
 
 def producer(**kw):
+    if "ROLLING" in os.environ:  # its default is acks=1, after which a reader need not find the records yet
+        kw.setdefault("acks", "all")
     return AIOKafkaProducer(bootstrap_servers=BOOTSTRAP, **kw)
 
 
