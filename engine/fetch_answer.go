@@ -83,7 +83,9 @@ func (c *Core) choose(t *fetchTask, client *conn.Session, deferred bool) int {
 		if it.read >= 0 {
 			r := &t.subs[it.core].reads[it.read]
 			if it.code = r.code; r.code != protocol.None {
-				r.high, r.lso, r.start, it.leader = -1, -1, -1, c.hint(client, r.tp, r.code)
+				if r.high, r.lso, r.start = -1, -1, -1; t.version >= fetchHints {
+					it.leader = c.hint(client, r.tp, r.code)
+				}
 			}
 			if r.code == protocol.KafkaStorageError && t.version <= 5 {
 				it.code = protocol.NotLeaderOrFollower // older clients do not know the other

@@ -50,6 +50,10 @@ func (c *Core) hint(s *conn.Session, tp protocol.TopicPartition, code protocol.C
 	return hot.Leader{Known: true, ID: p.Leader, Epoch: p.LeaderEpoch}
 }
 
+// fetchHints is the first version of Fetch that gets a hint, as from Kafka. Those from 12 on have a field for the
+// leader, but none for its address: a client may not know it yet, and kafka-python fails then.
+const fetchHints = 16
+
 // fromFollowers is the first version of Fetch whose clients may read there (KIP-392).
 const fromFollowers = 11
 

@@ -17,6 +17,7 @@ import (
 
 	"millrace/bench/brokers"
 	"millrace/bench/process"
+	"millrace/protocol"
 )
 
 // trio is a cluster of the real program, on both engines and with different numbers of cores.
@@ -205,6 +206,30 @@ func TestRollingRestartFailsNoRecord(t *testing.T) {
 	must(t, err)
 	if got := slices.Sorted(strings.FieldsSeq(c.do("topic consume plain -e"))); want == nil || !slices.Equal(got, want) {
 		t.Errorf("%d records of %d", len(got), len(want))
+	}
+}
+
+// A leader is named only in answers that can say where it is (KIP-951).
+func TestLeaderHints(t *testing.T) {
+	c := planTrio(t).start()
+	c.written("-r 1")
+	m, err := c.Nodes[0].Metadata()
+	must(t, err)
+	topic := m.Topics[0]
+	p := topic.Partitions[slices.IndexFunc(topic.Partitions,
+		func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader != c.Nodes[0].ID })]
+	for version, want := range map[int16]int32{12: -1, 15: -1, 16: p.Leader} {
+		req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+		req.Version, part.Partition = version, p.Partition
+		req.Topics = []kmsg.FetchRequestTopic{
+			{Topic: *topic.Topic, TopicID: topic.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+		resp, err := brokers.Ask[*kmsg.FetchResponse](c.Nodes[0], req)
+		must(t, err)
+		got := resp.Topics[0].Partitions[0]
+		if got.ErrorCode != int16(protocol.NotLeaderOrFollower) || got.CurrentLeader.LeaderID != want ||
+			(len(resp.Brokers) == 1) != (want >= 0) {
+			t.Errorf("version %d: %+v, brokers %+v", version, got, resp.Brokers)
+		}
 	}
 }
 
