@@ -313,10 +313,6 @@ async function admin () {
     equal([described.groups[0].state, described.groups[0].members.length], ['Stable', 1],
       'described group')
     await consumer.disconnect()
-    if (process.env.ROLLING) { // kafkajs says nothing when its LeaveGroup meets a coordinator that has moved
-      await eventually('the member has left, or its session is over',
-        async () => (await a.describeGroups([group])).groups[0].state === 'Empty', 60000)
-    }
     if (!(await a.listGroups()).groups.some(g => g.groupId === group)) fail('group not listed')
     await a.setOffsets({ groupId: group, topic, partitions: [{ partition: 0, offset: '3' }] })
     const kept = await a.fetchOffsets({ groupId: group, topics: [topic] })
@@ -330,6 +326,15 @@ async function admin () {
     await a.deleteTopics({ topics: [topic] })
     await eventually('the topic is gone', async () => !(await a.listTopics()).includes(topic))
   })
+}
+
+// betweenRestarts has no broker of a cluster restarted meanwhile: ../runner/cluster.go.
+async function betweenRestarts (fn) {
+  if (!process.env.ROLLING) return fn()
+  const [host, port] = process.env.ROLLING.split(':')
+  const runner = require('net').connect(port, host)
+  await require('events').once(runner, 'data')
+  try { return await fn() } finally { runner.end() }
 }
 
 let failed = 0
@@ -357,7 +362,7 @@ async function main () {
   await test('resume', resume)
   await test('offsets', offsets)
   await test('idempotent', idempotent)
-  await test('admin', admin)
+  await test('admin', () => betweenRestarts(admin))
   process.exit(failed ? 1 : 0)
 }
 

@@ -7,8 +7,10 @@ SKIP, detail; and VERSION with the client's version first.
 """
 
 import base64
+import contextlib
 import json
 import os
+import socket
 import sys
 import threading
 import time
@@ -86,6 +88,17 @@ def eventually(what, ok, limit=30.0, step=0.1):
         time.sleep(step)
 
 
+@contextlib.contextmanager
+def between_restarts():
+    """No broker of a cluster is restarted meanwhile: runner/cluster.go."""
+    with socket.socket() as runner:
+        if "ROLLING" in os.environ:
+            host, port = os.environ["ROLLING"].split(":")
+            runner.connect((host, int(port)))
+            runner.recv(1)
+        yield
+
+
 class Suite:
     def __init__(self, version):
         print("VERSION\t" + version, flush=True)
@@ -107,8 +120,9 @@ class Suite:
 
         t = threading.Thread(target=body, daemon=True)
         start = time.monotonic()
-        t.start()
-        t.join(limit)
+        with between_restarts() if name == "admin" else contextlib.nullcontext():
+            t.start()
+            t.join(limit)
         line = result.get("line") or f"FAIL\tnot done within {limit} s"
         if line.startswith("FAIL"):
             self.failed += 1

@@ -26,6 +26,7 @@ const rollEach = 5 * time.Second
 type rolling struct {
 	*brokers.Cluster
 	door net.Listener // the one address to bootstrap from
+	lull net.Listener // see hold
 
 	mu       sync.Mutex
 	restarts int
@@ -40,7 +41,6 @@ func threeBrokers(t *tools, work string) *broker {
 			// A session begins anew with each coordinator, so that a longer one would never end here.
 			"group.share.min.heartbeat.interval.ms": "500", "group.share.heartbeat.interval.ms": "500",
 			"group.share.min.session.timeout.ms": "6000", "group.share.session.timeout.ms": "6000"}}}
-	_ = os.Setenv("ROLLING", "1") // for the suites
 	maps.Copy(r.Settings, soon)
 	r.Add(brokers.Founders).Nodes[1].Args = []string{"--io", "epoll"}
 	b := &broker{what: "three brokers of millrace, restarted in turn", logDir: filepath.Join(r.Nodes[0].Data, "log"),
@@ -52,10 +52,15 @@ func threeBrokers(t *tools, work string) *broker {
 		if r.door, err = net.Listen("tcp", b.addr); err != nil {
 			return nil, err
 		}
+		if r.lull, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+			return nil, errors.Join(err, r.door.Close())
+		}
+		_ = os.Setenv("ROLLING", r.lull.Addr().String()) // for the suites
 		if r.err = r.Start(ctx); r.err != nil {
 			return nil, r.end()
 		}
 		go r.admit()
+		go r.hold()
 		go func() {
 			for r.restart(ctx, false) == nil {
 				time.Sleep(rollEach)
@@ -86,6 +91,18 @@ func (r *rolling) restart(ctx context.Context, kill bool) error {
 	return r.err
 }
 
+// hold sends a byte to who connects, and restarts nothing until that one hangs up. It is for admin clients that try
+// nothing twice: they fail whenever a broker is away, whichever kind.
+func (r *rolling) hold() {
+	for suite, err := r.lull.Accept(); err == nil; suite, err = r.lull.Accept() {
+		r.mu.Lock()
+		_, _ = suite.Write([]byte{0})
+		_, _ = io.Copy(io.Discard, suite)
+		r.mu.Unlock()
+		suite.Close()
+	}
+}
+
 // admit passes connections on to the first broker that takes them, as a load balancer does.
 func (r *rolling) admit() {
 	pass := func(to, from net.Conn) {
@@ -113,7 +130,7 @@ func (r *rolling) end() error {
 	if !r.ended {
 		r.ended = true
 		fmt.Printf("%d restarts\n", r.restarts)
-		r.err = errors.Join(r.err, r.door.Close(), r.Stop())
+		r.err = errors.Join(r.err, r.door.Close(), r.lull.Close(), r.Stop())
 	}
 	return r.err
 }
