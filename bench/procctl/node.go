@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"time"
 
 	"millrace/bench/kafka"
@@ -31,7 +32,7 @@ type Node struct {
 func Millrace(binary, dir, name string, args ...string) *Node {
 	n := &Node{Name: name, Dir: dir}
 	n.launch = func(context.Context) (*process.Process, string, error) {
-		addr := fmt.Sprintf("127.0.0.1:%d", process.FreePort())
+		addr := fmt.Sprintf("127.0.0.1:%d", portLikeDefault())
 		n.Admin = fmt.Sprintf("127.0.0.1:%d", process.FreePort())
 		p, err := process.Start(exec.Command(binary, append([]string{"serve", "--data", filepath.Join(dir, "data"),
 			"--listen", addr, "--admin", n.Admin, "--stop-timeout", patience.String()}, args...)...),
@@ -120,4 +121,14 @@ func (n *Node) Kill() { n.Process.Kill() }
 func (n *Node) Files() int {
 	all, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.Pid()))
 	return len(all)
+}
+
+// portLikeDefault is a free port with which a broker pins its cores as it does with 9092. Which processors they have is
+// worth a third of the requests, where one of them takes the disk's interrupts.
+func portLikeDefault() int {
+	for {
+		if port := process.FreePort(); port == 0 || (port-9092)%runtime.NumCPU() == 0 {
+			return port
+		}
+	}
 }
