@@ -154,13 +154,18 @@ func nodeID(arg string) (int32, error) {
 	return int32(id), nil
 }
 
-// ofNode is a command that asks for one thing about a node.
+// ofNode is a command that asks for one thing about a node, unless one of the checks refuses it.
 func ofNode[T kmsg.Response](a *App, use, short string, request func(id int32) kmsg.Request,
-	outcome func(T) (int16, *string)) *cobra.Command {
+	outcome func(T) (int16, *string), checks ...func(ctx context.Context, id int32) error) *cobra.Command {
 	return a.Verb(&cobra.Command{Use: use + " NODE", Short: short}, func(ctx context.Context, args []string) error {
 		id, err := nodeID(args[0])
 		if err != nil {
 			return err
+		}
+		for _, check := range checks {
+			if err := check(ctx, id); err != nil {
+				return err
+			}
 		}
 		resp, err := Ask[T](ctx, a, request(id))
 		if err != nil {
@@ -193,22 +198,18 @@ func clusterVoters(a *App) *cobra.Command {
 }
 
 func clusterUnregister(a *App) *cobra.Command {
-	cmd := &cobra.Command{Use: "unregister NODE", Short: "Forget a broker that is drained and stopped"}
-	force := cmd.Flags().Bool("force", false, "also if it has replicas: it is lost for good")
-	return a.Verb(cmd, func(ctx context.Context, args []string) error {
-		id, err := nodeID(args[0])
-		if err == nil && !*force {
-			err = a.drained(ctx, id)
-		}
-		if err != nil {
-			return err
-		}
-		resp, err := Ask[*kmsg.UnregisterBrokerResponse](ctx, a, &kmsg.UnregisterBrokerRequest{BrokerID: id})
-		if err != nil {
-			return err
-		}
-		return a.Statuses("NODE", []Status{Coded(args[0], resp.ErrorCode, resp.ErrorMessage)})
-	})
+	var force bool
+	cmd := ofNode(a, "unregister", "Forget a broker that is drained and stopped",
+		func(id int32) kmsg.Request { return &kmsg.UnregisterBrokerRequest{BrokerID: id} },
+		func(r *kmsg.UnregisterBrokerResponse) (int16, *string) { return r.ErrorCode, r.ErrorMessage },
+		func(ctx context.Context, id int32) error {
+			if force {
+				return nil
+			}
+			return a.drained(ctx, id)
+		})
+	cmd.Flags().BoolVar(&force, "force", false, "also if it has replicas: it is lost for good")
+	return cmd
 }
 
 // drained is an error if a broker has replicas.
