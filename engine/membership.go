@@ -36,9 +36,11 @@ const (
 	eagerHeartbeat = 20 * time.Millisecond
 	// stallSessions is how many sessions a commit of the journal may take.
 	stallSessions = 2
-	// leavePatience bounds the wait for the others, in sessions; for linger after it clients are told where to go.
+	// leavePatience bounds the wait for the others, in sessions.
 	leavePatience = 2
-	linger        = 200 * time.Millisecond
+	// For so many thirds of a session after it, clients are told where to go: about as long as Kafka does. Some get over
+	// a coordinator that says that it has moved, but not over one that is gone.
+	lingerThirds = 2
 )
 
 func (c *Core) heartbeatAt(at clock.Instant) {
@@ -106,7 +108,7 @@ func (c *Core) leased(sent clock.Instant, l raftmeta.Lease) {
 		m.joined = nil
 	}
 	if m.leaving != 0 && self.ShuttingDown && l.Slowest >= self.Changed {
-		c.stopAll(linger)
+		c.stopAll(c.cfg.Cluster.Session / 3 * lingerThirds)
 	}
 }
 
@@ -130,16 +132,22 @@ func (c *Core) leave() {
 	})
 }
 
+// stopAll stops the cores when no client is left, or after a time.
 func (c *Core) stopAll(after time.Duration) {
-	if c.member.left {
+	if !c.member.left {
+		c.member.left = true
+		c.linger(c.now.Mono.Add(after))
+	}
+}
+
+func (c *Core) linger(until clock.Instant) {
+	if c.seen.conns > 0 && c.now.Mono < until {
+		c.timers.after(c.now.Mono.Add(eagerHeartbeat), func(c *Core) { c.linger(until) })
 		return
 	}
-	c.member.left = true
-	c.timers.after(c.now.Mono.Add(after), func(c *Core) {
-		for i := range c.cores() {
-			c.call(i, (*Core).stop)
-		}
-	})
+	for i := range c.cores() {
+		c.call(i, (*Core).stop)
+	}
 }
 
 // followBrokers gives up on those that are fenced, and tells of them.

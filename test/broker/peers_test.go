@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"millrace/bench/brokers"
 	"millrace/bench/process"
 	"millrace/protocol"
+	"millrace/test/wire"
 )
 
 // trio is a cluster of the real program, on both engines and with different numbers of cores.
@@ -207,6 +209,51 @@ func TestRollingRestartFailsNoRecord(t *testing.T) {
 	if got := slices.Sorted(strings.FieldsSeq(c.do("topic consume plain -e"))); want == nil || !slices.Equal(got, want) {
 		t.Errorf("%d records of %d", len(got), len(want))
 	}
+}
+
+// Some clients get over a broker that sends them on, but not over one that is gone.
+func TestLeavingBrokerWaitsForItsClients(t *testing.T) {
+	c := planTrio(t)
+	c.Settings["broker.session.timeout.ms"] = "300000" // far longer than this test waits
+	must(t, c.start().Create(t.Context(), "plain", 6))
+	leaver := c.Nodes[0]
+	client, err := wire.Dial(leaver.Addr, time.Minute)
+	must(t, err)
+	defer client.Close()
+	leaver.Signal(syscall.SIGTERM)
+	answers := 0
+	await(t, "fifty answers that name other leaders", func() bool {
+		resp, err := client.Ask(&kmsg.MetadataRequest{Version: 12})
+		must(t, err)
+		if !slices.ContainsFunc(resp.(*kmsg.MetadataResponse).Topics[0].Partitions,
+			func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == leaver.ID }) {
+			answers++
+		}
+		return answers == 50
+	})
+	must(t, client.Close())
+	if code, err := leaver.Wait(readyWait); code != 0 || err != nil {
+		t.Errorf("without clients it ends with %d, %v", code, err)
+	}
+}
+
+func TestLostBrokerIsUnregisteredByForce(t *testing.T) {
+	c := planTrio(t)
+	c.Add(1)
+	check := c.start().written("-r 4")
+	c.Nodes[3].Kill()
+	c.Nodes = c.Nodes[:3]
+	if code, _, errs := c.try("cluster unregister 4"); code != 1 || !strings.Contains(errs, "--force") {
+		t.Fatalf("code %d, %s", code, errs)
+	}
+	await(t, "fencing", func() bool { m, err := c.Nodes[0].Metadata(); return err == nil && len(m.Brokers) == 3 })
+	c.do("cluster unregister 4 --force")
+	await(t, "three registered brokers", func() bool {
+		all, err := brokers.Ask[*kmsg.DescribeClusterResponse](c.Nodes[0],
+			&kmsg.DescribeClusterRequest{Version: 2, EndpointType: 1, IncludeFencedBrokers: true})
+		return err == nil && len(all.Brokers) == 3
+	})
+	check()
 }
 
 // A leader is named only in answers that can say where it is (KIP-951).
