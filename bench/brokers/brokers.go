@@ -237,8 +237,22 @@ func (c *Cluster) Create(ctx context.Context, topic string, partitions int32, co
 	for pair := range slices.Chunk(configs, 2) {
 		set[pair[0]] = &pair[1]
 	}
-	_, err = kadm.NewClient(cl).CreateTopic(ctx, partitions, Founders, set, topic)
-	return err
+	if _, err = kadm.NewClient(cl).CreateTopic(ctx, partitions, Founders, set, topic); err != nil {
+		return err
+	}
+	for _, n := range c.Nodes { // some clients believe the first broker that has not heard of it
+		for !n.knows(topic) {
+			if time.Sleep(20 * time.Millisecond); !n.Runs() || ctx.Err() != nil {
+				return fmt.Errorf("brokers: node %d does not hear of %s", n.ID, topic)
+			}
+		}
+	}
+	return nil
+}
+
+func (n *Node) knows(topic string) bool {
+	m, err := n.Metadata()
+	return err == nil && slices.ContainsFunc(m.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == topic })
 }
 
 // Restart is one step of a rolling restart.

@@ -50,13 +50,6 @@ func startClusterLoad(ctx context.Context, c *brokers.Cluster) (*clusterLoad, er
 	if err := c.Create(ctx, clusterTopic, clusterPartitions, "segment.bytes", "1048576"); err != nil {
 		return l, err
 	}
-	for _, n := range c.Nodes { // kcat believes the first broker that has not heard of the topic
-		for m, err := n.Metadata(); err != nil || len(m.Topics) == 0; m, err = n.Metadata() {
-			if time.Sleep(20 * time.Millisecond); !n.Runs() || ctx.Err() != nil {
-				return l, fmt.Errorf("node %d does not hear of the topic: %v", n.ID, err)
-			}
-		}
-	}
 	for i := range 2 {
 		l.writers.Go(func() { l.produce(fmt.Sprint("producer-", i)) })
 		l.writers.Go(func() { l.transact(fmt.Sprint("txn-", i)) })
