@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"net"
+	"os"
 )
 
 // administrator changes one topic and one group with the admin client of a library.
@@ -25,6 +27,16 @@ type administrator interface {
 
 // admin is the life of a topic and of a group that reads it.
 func (s *suite) admin(ctx context.Context) error {
+	if runner := os.Getenv("ROLLING"); runner != "" { // it restarts no broker meanwhile: ../runner/cluster.go
+		lull, err := net.Dial("tcp", runner)
+		if err != nil {
+			return err
+		}
+		defer lull.Close()
+		if _, err := lull.Read(make([]byte, 1)); err != nil {
+			return err
+		}
+	}
 	topic, group := prefix+".admin", prefix+"-admin"
 	a, err := s.c.administer(topic, group)
 	if err != nil {
@@ -56,8 +68,8 @@ func (s *suite) admin(ctx context.Context) error {
 		{"delete", func() error { return a.remove(ctx) }},
 		{"the topic is gone", becomes(ctx, 0, a.partitions)},
 	} {
-		if err := eventually(ctx, step.name, func() (bool, error) { return true, step.do() }); err != nil {
-			return err
+		if err := step.do(); err != nil {
+			return fmt.Errorf("%s: %w", step.name, err)
 		}
 	}
 	return nil

@@ -5,18 +5,14 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
-	"github.com/segmentio/kafka-go"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -162,22 +158,12 @@ func values(rs []kgo.Record) []string {
 	return out
 }
 
-// restarted says whether an error is what a request gets, from any broker, when it meets a rolling restart: not every
-// library repeats those of its admin client.
-func restarted(err error) bool {
-	passing := []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNREFUSED, syscall.ECONNRESET, syscall.EPIPE,
-		kafka.NotCoordinatorForGroup, kafka.GroupLoadInProgress, kafka.GroupCoordinatorNotAvailable}
-	return os.Getenv("ROLLING") != "" && slices.ContainsFunc(passing, func(e error) bool { return errors.Is(err, e) })
-}
-
 func eventually(ctx context.Context, what string, ok func() (bool, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	for {
 		met, err := ok()
-		if restarted(err) {
-			met = false
-		} else if err != nil {
+		if err != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}
 		if met {

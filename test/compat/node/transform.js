@@ -11,31 +11,6 @@ const kafka = new Kafka({
     console.error(label, namespace, log.message, log.error || ''),
 })
 
-// kafkajs sends these once, and its producer is of no use any more if the coordinator has just moved, whatever the
-// broker. Other clients look for it again.
-if (process.env.ROLLING) {
-  const cluster = require('kafkajs/src/cluster').prototype
-  const find = cluster.findGroupCoordinator
-  cluster.findGroupCoordinator = async function (which) {
-    const broker = await find.call(this, which)
-    if (!which.coordinatorType) return broker // of a group
-    const repeated = name => request => this.retrier(async bail => {
-      try {
-        return await (await find.call(this, which))[name](request)
-      } catch (e) {
-        if (e.retriable) throw e
-        bail(e)
-      }
-    })
-    return {
-      initProducerId: request => broker.initProducerId(request),
-      addPartitionsToTxn: request => broker.addPartitionsToTxn(request),
-      addOffsetsToTxn: repeated('addOffsetsToTxn'),
-      endTxn: repeated('endTxn'),
-    }
-  }
-}
-
 const lines = require('readline').createInterface({ input: process.stdin })[Symbol.asyncIterator]()
 
 async function ask (text) {

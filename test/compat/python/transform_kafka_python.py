@@ -4,24 +4,10 @@ import os
 import sys
 
 from kafka import KafkaConsumer, KafkaProducer
-from kafka.errors import InvalidProducerEpochError, KafkaConnectionError, ProducerFencedError
-from kafka.net.compat import KafkaNetClient
+from kafka.errors import InvalidProducerEpochError, ProducerFencedError
 from kafka.structs import OffsetAndMetadata
 
 BOOTSTRAP, IN, OUT = os.environ["BOOTSTRAP"], os.environ["IN"], os.environ["OUT"]
-
-
-def ready_or_not(client, node, await_ready=KafkaNetClient.await_ready, **kw):
-    try:
-        return await_ready(client, node, **kw)
-    except KafkaConnectionError:
-        return False
-
-
-# kafka-python 3.0 forgets a request to a coordinator that it cannot connect to, and then waits for the answer for
-# ever, whatever the broker: its sender expects False where this raises (Sender._maybe_send_pending_request).
-if "ROLLING" in os.environ:
-    KafkaNetClient.await_ready = ready_or_not
 
 
 def ask(text):

@@ -23,6 +23,7 @@ type broker struct {
 	run    *process.Process
 	end    func() error // of a cluster, which has no one process
 
+	aided      bool        // of three: clients that do not get over a restart are helped
 	restarting *sync.Mutex // of three: none is restarted while it is held
 }
 

@@ -34,7 +34,9 @@ type rolling struct {
 	err      error
 }
 
-func threeBrokers(t *tools, work string) *broker {
+// threeBrokers are Millrace's or, as the oracle for what clients get over, Kafka's. Unless aided, the suites do not
+// learn that there are restarts.
+func threeBrokers(t *tools, work string, apache, aided bool) *broker {
 	r := &rolling{Cluster: &brokers.Cluster{Program: filepath.Join(t.repo, "bin/millrace"), Dir: work,
 		Settings: map[string]string{"min.insync.replicas": "2", "log.cleaner.backoff.ms": "1000",
 			"group.initial.rebalance.delay.ms": "0",
@@ -44,10 +46,18 @@ func threeBrokers(t *tools, work string) *broker {
 	maps.Copy(r.Settings, soon)
 	r.Add(brokers.Founders).Nodes[1].Args = []string{"--io", "epoll"}
 	b := &broker{what: "three brokers of millrace, restarted in turn", logDir: filepath.Join(r.Nodes[0].Data, "log"),
-		addr: fmt.Sprint("127.0.0.1:", process.FreePort()), end: r.end, restarting: &r.mu}
+		addr: fmt.Sprint("127.0.0.1:", process.FreePort()), end: r.end, aided: aided, restarting: &r.mu}
+	if apache {
+		b.what, b.logDir = "three of Apache Kafka, restarted in turn", filepath.Join(r.Nodes[0].Data, "data")
+		// Kafka makes no topic of three replicas while one broker is away, and then there is nothing left to try.
+		r.Settings["default.replication.factor"], r.Settings["min.insync.replicas"] = "2", "1"
+	}
 	b.launch = func(ctx context.Context) (_ *process.Process, err error) {
 		if r.door != nil {
 			return nil, r.restart(ctx, true)
+		}
+		if apache {
+			r.Kafka = t.jars // installed by now
 		}
 		if r.door, err = net.Listen("tcp", b.addr); err != nil {
 			return nil, err
@@ -55,7 +65,9 @@ func threeBrokers(t *tools, work string) *broker {
 		if r.lull, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 			return nil, errors.Join(err, r.door.Close())
 		}
-		_ = os.Setenv("ROLLING", r.lull.Addr().String()) // for the suites
+		if aided {
+			_ = os.Setenv("ROLLING", r.lull.Addr().String()) // for the suites
+		}
 		if r.err = r.Start(ctx); r.err != nil {
 			return nil, r.end()
 		}
@@ -91,8 +103,8 @@ func (r *rolling) restart(ctx context.Context, kill bool) error {
 	return r.err
 }
 
-// hold sends a byte to who connects, and restarts nothing until that one hangs up. It is for admin clients that try
-// nothing twice: they fail whenever a broker is away, whichever kind.
+// hold sends a byte to who connects, and restarts nothing until that one hangs up. It is for admin clients that do
+// not try everything twice: they fail when a broker is away, Kafka's too.
 func (r *rolling) hold() {
 	for suite, err := r.lull.Accept(); err == nil; suite, err = r.lull.Accept() {
 		r.mu.Lock()
@@ -136,6 +148,15 @@ func (r *rolling) end() error {
 }
 
 func (b *broker) rolls() bool { return b.end != nil }
+
+// holdRestarts has none begin until resume is called, if clients are aided.
+func (b *broker) holdRestarts() (resume func()) {
+	if !b.aided {
+		return func() {}
+	}
+	b.restarting.Lock()
+	return b.restarting.Unlock
+}
 
 // ofThree is a step as it reads with three brokers. With one, what it expects stays exact.
 func (s *step) ofThree() *step {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -19,9 +20,27 @@ type dialogue struct {
 	to    io.WriteCloser
 	lines chan string // closed when it has ended
 	err   error       // of its end
+	at    programState
 }
 
-var errGone = errors.New("it ended")
+// programState is where a program is in its dialogue.
+type programState int
+
+const (
+	absent programState = iota
+	working
+	asking // how its transaction is to end
+	ending // it was told
+)
+
+func (d *dialogue) state() programState {
+	if d == nil {
+		return absent
+	}
+	return d.at
+}
+
+var errGone, errSilent = errors.New("it ended"), errors.New("it hangs")
 
 func (f *flow) group() string { return f.out + "-group" }
 
@@ -36,7 +55,8 @@ func (c *campaign) launch(f *flow, mode string) error {
 	if err != nil {
 		return err
 	}
-	cmd.Stderr = log
+	var complaints bytes.Buffer
+	cmd.Stderr = io.MultiWriter(log, &complaints)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	d := &dialogue{cmd: cmd, lines: make(chan string, 1000)}
 	out, err := cmd.StdoutPipe()
@@ -56,7 +76,9 @@ func (c *campaign) launch(f *flow, mode string) error {
 			fmt.Fprintln(log, "said", s.Text())
 			d.lines <- s.Text()
 		}
-		d.err = cmd.Wait()
+		if d.err = cmd.Wait(); d.err != nil {
+			d.err = fmt.Errorf("%w: %s", d.err, lastLines(complaints.String(), 10))
+		}
 		_ = log.Close()
 		close(d.lines)
 	}()
@@ -72,7 +94,11 @@ func (c *campaign) instance(f *flow) error {
 	return err
 }
 
-func (d *dialogue) say(word string) { _, _ = fmt.Fprintln(d.to, word) }
+func (d *dialogue) say(word string) {
+	if _, _ = fmt.Fprintln(d.to, word); d.at == asking {
+		d.at = ending
+	}
+}
 
 // expect waits for a line that begins with one of these words. A program that is idle goes on, unless it
 // is waited for.
@@ -84,6 +110,9 @@ func (d *dialogue) expect(words ...string) (string, error) {
 			if !more {
 				return "", fmt.Errorf("%w instead of saying %v: %v", errGone, words, d.err)
 			}
+			if d.at = working; strings.HasPrefix(line, "OPEN") {
+				d.at = asking
+			}
 			for _, w := range words {
 				if strings.HasPrefix(line, w) {
 					return line, nil
@@ -94,7 +123,7 @@ func (d *dialogue) expect(words ...string) (string, error) {
 			}
 			d.say("go")
 		case <-late:
-			return "", fmt.Errorf("within %v it did not say %v", patience, words)
+			return "", fmt.Errorf("%w: within %v it did not say %v", errSilent, patience, words)
 		}
 	}
 }
@@ -106,6 +135,7 @@ func (d *dialogue) left() error {
 		select {
 		case line, more := <-d.lines:
 			if !more {
+				d.at = absent
 				return d.err
 			}
 			return errors.New("it goes on: " + line)
@@ -123,6 +153,7 @@ func (d *dialogue) kill() {
 	_ = syscall.Kill(-d.cmd.Process.Pid, syscall.SIGKILL)
 	for range d.lines { // until it is closed
 	}
+	d.at = absent
 }
 
 // open waits until a transaction has everything but its end.

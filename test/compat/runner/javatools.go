@@ -201,7 +201,8 @@ func (c *campaign) step(ctx context.Context, s *step, names []string) error {
 	}
 	for late := time.Now().Add(6 * rollEach); ; {
 		err := c.stepOnce(ctx, s.ofThree(), names)
-		if err == nil || s.args != "" && !looks.MatchString(s.args) || ctx.Err() != nil || time.Now().After(late) {
+		again := c.broker.aided && (s.args == "" || looks.MatchString(s.args))
+		if err == nil || !again || ctx.Err() != nil || time.Now().After(late) {
 			return err
 		}
 	}

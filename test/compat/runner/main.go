@@ -35,16 +35,17 @@ func main() { workspace.Main(realMain) }
 func realMain(ctx context.Context) error {
 	var (
 		against = flag.String("broker", envOr("BROKER", "millrace"),
-			"millrace, cluster, kafka, or a command line with {port}, {admin} and {data} in it")
+			"millrace, cluster, kafka, kafka-cluster, or a command line with {port}, {admin} and {data} in it")
 		bootstrap = flag.String("bootstrap", os.Getenv("BOOTSTRAP"),
 			"a running broker to use instead (cases that restart it are left out)")
-		only = flag.String("only", os.Getenv("ONLY"), "run only these clients, comma-separated")
-		keep = flag.Bool("keep", false, "keep data and logs")
+		only    = flag.String("only", os.Getenv("ONLY"), "run only these clients, comma-separated")
+		keep    = flag.Bool("keep", false, "keep data and logs")
+		unaided = flag.Bool("unaided", false, "of a cluster: no client is helped over the restarts")
 	)
 	flag.Parse()
 	limit := 23 * time.Minute
-	if *against == "cluster" {
-		limit = 30 * time.Minute
+	if strings.HasSuffix(*against, "cluster") {
+		limit = 45 * time.Minute
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -72,9 +73,9 @@ func realMain(ctx context.Context) error {
 	if err := writeFixture(base.fixture, base.records); err != nil {
 		return err
 	}
-	list := targets(t, work, *against, *bootstrap)
+	list := targets(t, work, *against, *bootstrap, !*unaided)
 	base.broker = list[0]
-	if err := base.install(ctx, *against == "kafka"); err != nil {
+	if err := base.install(ctx, *against == "kafka" || *against == "kafka-cluster"); err != nil {
 		return err
 	}
 	start := time.Now()
@@ -126,7 +127,7 @@ var soon = map[string]string{
 }
 
 // targets are the brokers to run against: the first gets every case, the others the essential ones.
-func targets(t *tools, work, against, bootstrap string) []*broker {
+func targets(t *tools, work, against, bootstrap string, aided bool) []*broker {
 	if bootstrap != "" {
 		return []*broker{{what: "the broker at " + bootstrap, addr: bootstrap}}
 	}
@@ -144,8 +145,8 @@ func targets(t *tools, work, against, bootstrap string) []*broker {
 	switch against {
 	case "millrace":
 		return []*broker{millrace("auto"), millrace("epoll")}
-	case "cluster":
-		return []*broker{threeBrokers(t, work)}
+	case "cluster", "kafka-cluster":
+		return []*broker{threeBrokers(t, work, against != "cluster", aided)}
 	case "kafka":
 		return []*broker{apache(t, filepath.Join(work, "kafka"))}
 	}

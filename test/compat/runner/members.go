@@ -117,11 +117,10 @@ func (m *crew) leave(client string) error {
 		return nil
 	}
 	delete(m.running, client)
-	if b := m.c.broker; m.named && b.rolls() {
+	if b := m.c.broker; m.named && b.aided {
 		// A client that is looking for its coordinator closes without a word, and its instance id stays taken until
 		// its session ends (KIP-848). No client tells when it has found it.
-		b.restarting.Lock()
-		defer b.restarting.Unlock()
+		defer b.holdRestarts()()
 		time.Sleep(rollEach / 2)
 	}
 	_ = h.in.Close()

@@ -22,7 +22,8 @@ import (
 type flow struct {
 	client    string
 	command   func(*tools) *exec.Cmd
-	givesUp   bool // where no broker is reached for a moment: it may be started again
+	givesUp   bool             // where no broker is reached for a moment: it may be started again
+	frail     func(error) bool // says that an error is how the client fails when brokers restart, Kafka's too
 	in, out   string
 	now       *dialogue // the instance at work
 	pending   int       // records of the transaction that is open
@@ -42,17 +43,24 @@ func transformers() []*flow {
 	}
 	return []*flow{
 		{client: "java-client", command: java("classic")},
-		{client: "java-client, KIP-848", command: java("consumer")},
-		{client: "kafka-python", command: python("transform_kafka_python.py")},
+		{client: "java-client, KIP-848", command: java("consumer"), frail: racesWithMetadata},
+		{client: "kafka-python", command: python("transform_kafka_python.py"),
+			frail: func(err error) bool { return errors.Is(err, errSilent) }},
 		{client: "confluent-kafka", command: python("transform_confluent.py")},
 		{client: "aiokafka", command: python("transform_aio.py")},
 		{client: "kafkajs", command: func(t *tools) *exec.Cmd {
 			cmd := exec.Command("node", filepath.Join(t.repo, "test/compat/node/transform.js"))
 			cmd.Env = []string{"NODE_PATH=" + filepath.Join(t.node, "node_modules")}
 			return cmd
-		}, givesUp: true},
+		}, givesUp: true, frail: func(err error) bool { return errors.Is(err, errGone) }},
 		{client: "franz-go", command: goclient("transform"), givesUp: true},
 	}
+}
+
+// racesWithMetadata is about the Java consumer of KIP-848, whose poll throws if its other thread hears of a new leader
+// between two of its looks at a partition (FetchCollector.fetchRecords).
+func racesWithMetadata(err error) bool {
+	return strings.Contains(err.Error(), "Cannot set a new position without a valid current position")
 }
 
 const (
@@ -102,7 +110,7 @@ func (c *campaign) transform(ctx context.Context) {
 		for _, f := range flows {
 			if !f.failed {
 				all.Go(func() {
-					f.failed = c.judge("txn "+f.client, s.name, func() error { return s.do(ctx, f) }) != nil
+					f.failed = c.judge("txn "+f.client, s.name, func() error { return c.supervised(ctx, f, s.do) }) != nil
 				})
 			}
 		}
@@ -113,6 +121,40 @@ func (c *campaign) transform(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// supervised is one step of the story. A program that has fallen over a restart is started again, as its supervisor
+// would do; the verdict is still that of its readers.
+func (c *campaign) supervised(ctx context.Context, f *flow, step func(context.Context, *flow) error) error {
+	was := f.now.state()
+	err := step(ctx, f)
+	for try := 0; err != nil && c.broker.aided && f.frail != nil && f.frail(err) && try < 3; try++ {
+		fmt.Printf("  %s is started again: %v\n", f.client, err)
+		if err = c.revive(ctx, f, was); err == nil {
+			err = step(ctx, f)
+		}
+	}
+	return err
+}
+
+// revive replaces a program by one in that state. Only readers can tell what has become of its last transaction.
+func (c *campaign) revive(ctx context.Context, f *flow, to programState) (err error) {
+	f.now.kill()
+	if err := c.instance(f); err != nil {
+		return err
+	}
+	if f.committed, err = c.readable(ctx, f); err != nil {
+		return err
+	}
+	switch to {
+	case absent:
+		f.now.kill()
+	case asking, ending:
+		if err = f.open(); to == ending {
+			f.now.say("commit")
+		}
+	}
+	return err
 }
 
 // begin leaves a transaction open that nobody will end.
