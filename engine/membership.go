@@ -169,8 +169,14 @@ func (c *Core) followBrokers(before *raftmeta.Image) {
 
 // Controller is part of admin.Core. Any broker passes requests on, so it is one that clients can reach.
 func (s services) Controller() protocol.NodeID {
-	if m := &s.c.member; s.c.now.Mono < m.lease && s.c.topics.image.Broker(m.controller).Active() {
+	m, img := &s.c.member, s.c.topics.image
+	if s.c.now.Mono < m.lease && img.Broker(m.controller).Active() {
 		return m.controller
+	}
+	if self := img.Broker(s.c.cfg.NodeID); self != nil && self.ShuttingDown {
+		if i := slices.IndexFunc(img.Brokers(), func(b raftmeta.Broker) bool { return b.Active() }); i >= 0 {
+			return img.Brokers()[i].ID
+		}
 	}
 	return s.c.cfg.NodeID
 }

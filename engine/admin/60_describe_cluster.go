@@ -47,15 +47,29 @@ func (k *Cluster) DescribeCluster(rq *request.Request, req *kmsg.DescribeCluster
 	rq.Answer(resp)
 }
 
-// nodes lists the registered brokers that have the client's listener. Who answers is among them: some clients do not
-// get over an empty list.
+// nodes lists the registered brokers that have the client's listener, or only those that it is to use. The one that is
+// named as controller is among them: some clients do not get over an empty list.
 func (k *Cluster) nodes(rq *request.Request, fenced bool) (list []hot.Endpoint) {
-	for _, b := range k.core.Image().Brokers() {
-		if e, ok := k.Endpoint(rq.Session, b.ID); ok && (fenced || !b.Fenced || b.ID == k.Node) {
+	img := k.core.Image()
+	for _, b := range img.Brokers() {
+		// Who is about to go is not for new clients: not all of them try another one.
+		useful := b.Active() || b.ID == k.core.Controller() || !b.Fenced && leads(img, b.ID)
+		if e, ok := k.Endpoint(rq.Session, b.ID); ok && (fenced || useful) {
 			list = append(list, e)
 		}
 	}
 	return list
+}
+
+func leads(img *raftmeta.Image, node protocol.NodeID) bool {
+	for _, t := range img.Topics() {
+		for i := range t.Partitions {
+			if t.Partitions[i].Leader == node {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // offline are the replicas of a partition whose brokers are fenced, or gone.

@@ -222,10 +222,11 @@ func TestLeavingBrokerWaitsForItsClients(t *testing.T) {
 	defer client.Close()
 	leaver.Signal(syscall.SIGTERM)
 	answers := 0
-	await(t, "fifty answers that name other leaders", func() bool {
+	await(t, "fifty answers that name only the others", func() bool {
 		resp, err := client.Ask(&kmsg.MetadataRequest{Version: 12})
 		must(t, err)
-		if !slices.ContainsFunc(resp.(*kmsg.MetadataResponse).Topics[0].Partitions,
+		m := resp.(*kmsg.MetadataResponse)
+		if len(m.Brokers) == 2 && m.ControllerID != leaver.ID && !slices.ContainsFunc(m.Topics[0].Partitions,
 			func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == leaver.ID }) {
 			answers++
 		}
@@ -235,6 +236,22 @@ func TestLeavingBrokerWaitsForItsClients(t *testing.T) {
 	if code, err := leaver.Wait(readyWait); code != 0 || err != nil {
 		t.Errorf("without clients it ends with %d, %v", code, err)
 	}
+}
+
+func TestLeavingBrokerIsNamedWhileItLeads(t *testing.T) {
+	c := planTrio(t)
+	c.Settings["broker.session.timeout.ms"] = "300000"
+	check := c.start().written("-r 1")
+	client, err := wire.Dial(c.Nodes[0].Addr, time.Minute)
+	must(t, err)
+	defer client.Close()
+	_, err = client.Ask(&kmsg.ApiVersionsRequest{})
+	must(t, err)
+	c.Nodes[0].Signal(syscall.SIGTERM)
+	for _, n := range c.Nodes {
+		await(t, "the news", func() bool { return strings.Contains(n.Log(), "shutting_down=true") })
+	}
+	check()
 }
 
 func TestLostBrokerIsUnregisteredByForce(t *testing.T) {
