@@ -49,6 +49,42 @@ func TestCompressionBomb(t *testing.T) {
 	}
 }
 
+// A batch of usual size does not wait for the bombs that came before it.
+func TestBombsHoldUpNobody(t *testing.T) {
+	r := newRig(t, 1)
+	r.create("t", 2, raftmeta.Config{Name: "cleanup.policy", Value: "compact"})
+	request := func(partition int32, size int) *kmsg.ProduceRequest {
+		var b batch.Builder
+		b.Reset(batch.Options{Codec: batch.Zstd})
+		b.Add(1_700_000_000_000, []byte("key"), make([]byte, size), nil)
+		v, _ := b.Finish()
+		return produceRequest("t", partition, v)
+	}
+	const bombs = 20
+	attacker, honest := r.connect(0), r.connect(0)
+	bomb, usual := request(0, 2*batch.UsualInflated), request(1, 1000)
+	r.ends[attacker].in = bytes.Repeat(formatter.AppendRequest(nil, bomb, 1), bombs)
+	r.ends[honest].in = formatter.AppendRequest(nil, usual, 1)
+	for _, fd := range []int32{attacker, honest} {
+		for len(r.ends[fd].in) > 0 {
+			r.feed(fd)
+			r.turn(0)
+		}
+	}
+	for len(r.ends[honest].got) == 0 {
+		r.turn(0)
+	}
+	if r.cores[0].transforms.large.queue.Len() == 0 {
+		t.Error("it has waited for all of them")
+	}
+	r.run()
+	for i := range bombs { // they are within the topic's limit
+		if p := produced(t, r.answer(attacker, bomb)); p.ErrorCode != 0 || p.BaseOffset != int64(i) {
+			t.Fatalf("large batch %d: %+v", i, p)
+		}
+	}
+}
+
 // What recompression makes larger than max.message.bytes is refused, and what has to wait
 // for helpers keeps its order.
 func TestTransformedOrderAndSize(t *testing.T) {
@@ -87,8 +123,8 @@ func TestTransformedOrderAndSize(t *testing.T) {
 		}
 	}
 	for _, c := range r.cores {
-		if c.transforms.bytes != 0 || c.transforms.running != 0 {
-			t.Errorf("transforms: %d bytes, %d running", c.transforms.bytes, c.transforms.running)
+		if c.transforms.bytes != 0 || c.transforms.running() != 0 {
+			t.Errorf("transforms: %d bytes, %d running", c.transforms.bytes, c.transforms.running())
 		}
 	}
 }

@@ -76,7 +76,7 @@ func (s *SimBroker) Settled() bool {
 func (s *SimBroker) GaveUp() bool {
 	return slices.ContainsFunc(s.b.cores, func(c *Core) bool {
 		p, owed := &c.produces, c.groups.Owed()+c.txns.Owed()+c.shares.Owed()
-		return c.now.Mono >= c.drainUntil && p.flying[0]+p.flying[1]+c.transforms.running+owed > 0
+		return c.now.Mono >= c.drainUntil && p.flying[0]+p.flying[1]+c.transforms.running()+owed > 0
 	})
 }
 
@@ -100,7 +100,7 @@ func (s *SimBroker) Left() string {
 		}{
 			{"connections counted", conns}, {"fetches parked", c.reads.parked}, {"bytes pinned", c.reads.pinned},
 			{"cold reads", len(c.results)}, {"deadlines", c.timers.deadlines.Len()}, {"acks", c.acks.Len()},
-			{"transforms", c.transforms.bytes + c.transforms.running}, {"replies of groups", c.groups.Owed()},
+			{"transforms", c.transforms.bytes + c.transforms.running()}, {"replies of groups", c.groups.Owed()},
 			{"replies of transactions", c.txns.Owed()}, {"replies of share states", c.shares.Owed()},
 			{"share sessions", c.shares.sessions.Len()}, {"share fetches parked", c.shares.parked.Len()},
 			{"fetch tasks", c.fetches.made - free},

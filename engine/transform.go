@@ -16,11 +16,11 @@ import (
 
 const (
 	// A batch may become inflateTimes the largest batch of its topic when it is inflated,
-	// within these bounds: what compression bombs can take is transformsAtOnce times that.
+	// within these bounds.
 	inflateTimes = 64
 	inflateLeast = 16 << 20
 	inflateMost  = 256 << 20
-	// transformsAtOnce is how many helpers work for one core.
+	// transformsAtOnce is how many helpers work on a core's usual batches; one more has the large ones.
 	transformsAtOnce = 2
 	// transformPart of the core's memory budget is the most that batches take which are with
 	// helpers or wait for them; then more producers wait.
@@ -31,11 +31,18 @@ const (
 
 // transformPool has the batches of a core's partitions that are delayed.
 type transformPool struct {
+	// Every batch is tried as a usual one, which takes milliseconds at most. So those do not wait for bombs.
+	usual, large transformLane
+	bytes        int          // of all delayed batches
+	ready        []*partition // have batches that wait for storage
+}
+
+type transformLane struct {
 	running int
 	queue   queue.Queue[Job] // wait for a helper
-	bytes   int              // of all delayed batches
-	ready   []*partition     // have batches that wait for storage
 }
+
+func (t *transformPool) running() int { return t.usual.running + t.large.running }
 
 func (t *transformPool) full(c *Core) bool {
 	return t.bytes > 0 && int64(t.bytes) >= c.pool.Budget()/transformPart
@@ -43,9 +50,14 @@ func (t *transformPool) full(c *Core) bool {
 
 // start lets helpers begin with what waits for them.
 func (t *transformPool) start(c *Core) {
-	for t.running < transformsAtOnce && t.queue.Len() > 0 {
-		t.running++
-		c.jobs = append(c.jobs, t.queue.Pop())
+	t.usual.start(c, transformsAtOnce)
+	t.large.start(c, 1)
+}
+
+func (l *transformLane) start(c *Core, most int) {
+	for l.running < most && l.queue.Len() > 0 {
+		l.running++
+		c.jobs = append(c.jobs, l.queue.Pop())
 	}
 }
 
@@ -76,15 +88,26 @@ func (c *Core) transform(part *partition, s *produceSub, p *producePart, v batch
 	v = append(batch.View(nil), v...)
 	spec := transformSpec{
 		cfg: part.topic.cfg, limits: c.scratch.limits, closer: closer,
-		topic: part.topic.meta.Name, index: part.tp.Partition,
+		topic: part.topic.meta.Name, index: part.tp.Partition, inflated: batch.UsualInflated,
 	}
-	c.transforms.queue.Push(Job{
+	c.enqueue(&c.transforms.usual, part, number, spec, v)
+}
+
+// enqueue has a helper of a lane apply spec to the batch of that number.
+func (c *Core) enqueue(lane *transformLane, part *partition, number uint32, spec transformSpec, v batch.View) {
+	lane.queue.Push(Job{
 		Computes: true,
 		Run:      func() any { return spec.apply(v) },
 		Then: func(c *Core, res any) {
-			c.transforms.running--
+			lane.running--
+			t := res.(transformed)
+			if most := spec.inflateLimit(); t.code == protocol.MessageTooLarge && spec.inflated < most {
+				spec.inflated = most
+				c.enqueue(&c.transforms.large, part, number, spec, v)
+				return
+			}
 			b := part.delayed.numbered(number)
-			b.done, b.transformed = true, res.(transformed)
+			b.done, b.transformed = true, t
 			c.transforms.bytes += len(b.view) - b.bytes
 			b.bytes = len(b.view)
 			c.storeDelayed(part)
@@ -101,6 +124,8 @@ type transformSpec struct {
 	closer bool // look at the records
 	topic  string
 	index  int32
+
+	inflated int // how large the records may become in this attempt
 }
 
 // inflateLimit is how large a batch may become.
@@ -111,7 +136,7 @@ func (r *transformSpec) inflateLimit() int {
 // apply is pure.
 func (r *transformSpec) apply(v batch.View) transformed {
 	if r.closer {
-		if code, faults := batch.Inspect(v, &r.limits, r.inflateLimit()); code != protocol.None {
+		if code, faults := batch.Inspect(v, &r.limits, r.inflated); code != protocol.None {
 			return r.refuse(code, faults)
 		}
 	}
@@ -119,7 +144,7 @@ func (r *transformSpec) apply(v batch.View) transformed {
 	if r.cfg.Compression == configdef.CompressionProducer || to == v.Codec() {
 		return transformed{view: v}
 	}
-	w, code := batch.Recompress(v, to, levelOf(r.cfg, to), r.inflateLimit())
+	w, code := batch.Recompress(v, to, levelOf(r.cfg, to), r.inflated)
 	if code == protocol.None && len(w) > r.limits.MaxBytes {
 		return transformed{code: protocol.MessageTooLarge}
 	}

@@ -13,13 +13,13 @@ import (
 // take several times the limit, and the first touch of memory costs more than inflating does.
 
 const (
-	// heapInflated is more than nearly all honest batches become.
-	heapInflated = 4 << 20
+	// UsualInflated is more bytes than the records of nearly all honest batches become.
+	UsualInflated = 4 << 20
 	// largeIdle is how long the memory for larger ones is kept.
 	largeIdle = 5 * time.Second
 )
 
-var smallBuffers = sync.Pool{New: func() any { return new([heapInflated + 1]byte) }}
+var smallBuffers = sync.Pool{New: func() any { return new([UsualInflated + 1]byte) }}
 
 // largeBuffers are few: that bounds the memory and the processors that bombs take.
 var largeBuffers = sync.OnceValue(func() chan *largeBuffer {
@@ -40,7 +40,7 @@ type largeBuffer struct {
 
 // borrowInflated is Inflate into memory that is valid until free is called.
 func (v View) borrowInflated(limit int) (plain []byte, free func(), err error) {
-	small, most := smallBuffers.Get().(*[heapInflated + 1]byte), min(limit, heapInflated)
+	small, most := smallBuffers.Get().(*[UsualInflated + 1]byte), min(limit, UsualInflated)
 	if plain, err = v.Inflate(small[:0:most+1], most); !errors.Is(err, ErrTooBig) || limit == most {
 		return plain, func() { smallBuffers.Put(small) }, err
 	}

@@ -21,7 +21,7 @@ func Recompress(v View, to Codec, level, limit int) (View, protocol.Code) {
 	if code != protocol.None {
 		return nil, code
 	}
-	out := make([]byte, HeaderSize, HeaderSize+min(len(plain), heapInflated))
+	out := make([]byte, HeaderSize, HeaderSize+min(len(plain), UsualInflated))
 	copy(out, v[:HeaderSize])
 	out, err = deflate(out, plain, to, level)
 	if err != nil {
