@@ -156,7 +156,7 @@ func (s *Set) HangUp(cn *Conn) {
 	}
 	cn.phase = phaseClosing
 	s.large.end(s, cn)
-	s.guests.remove(cn)
+	s.guests.remove(cn, s.now)
 	s.deadlines.Remove(&cn.deadline)
 	cn.Login = nil
 	if cn.tls != nil {

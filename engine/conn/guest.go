@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"millrace/internal/arena"
+	"millrace/internal/clock"
 	"millrace/internal/list"
 )
 
@@ -23,8 +24,9 @@ const (
 
 type guest struct {
 	list.Elem[Conn]
-	from  *origin
-	bytes int64
+	from   *origin
+	bytes  int64
+	shaken bool // a helper has worked on its handshake
 }
 
 // origin is the guests of one Network.
@@ -38,6 +40,8 @@ type guests struct {
 	origins map[string]*origin
 	count   int
 	bytes   int64
+
+	standings standings
 }
 
 // Network is an address, or its /64 in IPv6, where one machine may have that many.
@@ -76,9 +80,15 @@ func (g *guests) hold(cn *Conn, bytes int64) {
 	cn.guest.bytes = bytes
 }
 
-func (g *guests) remove(cn *Conn) {
+// remove ends the stay of one, if it is a guest: it has a principal, or is closed.
+func (g *guests) remove(cn *Conn, now clock.Instant) {
 	if !cn.guest.In() {
 		return
+	}
+	if cn.guest.shaken && cn.session.Principal == "" {
+		g.standings.wasted(cn.guest.from.name, now)
+	} else if cn.guest.shaken {
+		g.standings.trust(cn.guest.from.name, now)
 	}
 	g.hold(cn, 0)
 	from := cn.guest.from

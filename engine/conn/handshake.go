@@ -37,14 +37,14 @@ const (
 type handshake struct {
 	tls   stage.Handshake
 	state handshakeState
-	begun bool
 	bytes int // received
 }
 
 // handshakes are those that want a step. Those that have begun come first, so that a flood wastes no work.
 type handshakes struct {
-	begun, fresh queue.Queue[Ref]
-	running      int
+	begun, fresh, suspect queue.Queue[Ref]
+	running               int
+	resting               bool // no suspect's begins
 }
 
 func (s *Set) secure(cn *Conn, a stage.Acceptor) {
@@ -56,8 +56,10 @@ func (s *Set) readHandshake(cn *Conn) {
 	switch h := cn.handshake; {
 	case cn.tls.Pending() && cn.tls.Feed(h.tls):
 		waiting := &s.handshakes.fresh
-		if h.begun {
+		if cn.guest.shaken {
 			waiting = &s.handshakes.begun
+		} else if s.guests.standings.suspect(cn.guest.from.name, s.now) {
+			waiting = &s.handshakes.suspect
 		}
 		h.state = handshakeQueued
 		waiting.Push(Ref{cn.slot, cn.gen, 0})
@@ -86,21 +88,34 @@ func (s *Set) startSteps() {
 	all := &s.handshakes
 	for _, waiting := range []*queue.Queue[Ref]{&all.begun, &all.fresh} {
 		for all.running < maxSteps && waiting.Len() > 0 {
-			to := waiting.Pop()
-			cn := s.Find(to)
-			if cn == nil {
-				continue
-			}
-			h := cn.handshake
-			h.state, h.begun = handshakeRuns, true
-			all.running++
-			s.core.WorkCrypto(func() any { return h.tls.Step() }, func(v any) {
-				all.running--
-				s.stepped(s.Find(to), h, v.(stage.Flight))
+			s.step(waiting.Pop())
+		}
+	}
+	for all.running < maxSteps && all.suspect.Len() > 0 && !all.resting {
+		if all.resting = s.step(all.suspect.Pop()); all.resting {
+			s.core.After(s.now.Add(suspectGap), func() {
+				all.resting = false
 				s.startSteps()
 			})
 		}
 	}
+}
+
+// step gives a handshake to a helper, if its connection is still there.
+func (s *Set) step(to Ref) bool {
+	cn := s.Find(to)
+	if cn == nil {
+		return false
+	}
+	h := cn.handshake
+	h.state, cn.guest.shaken = handshakeRuns, true
+	s.handshakes.running++
+	s.core.WorkCrypto(func() any { return h.tls.Step() }, func(v any) {
+		s.handshakes.running--
+		s.stepped(s.Find(to), h, v.(stage.Flight))
+		s.startSteps()
+	})
+	return true
 }
 
 // stepped takes the result of a step; cn is nil if the connection has ended meanwhile.
@@ -130,7 +145,7 @@ func (s *Set) stepped(cn *Conn, h *handshake, f stage.Flight) {
 
 // abandon ends the handshake of a connection that is closed. One that runs is left to stepped.
 func (s *Set) abandon(cn *Conn) {
-	if h := cn.handshake; h.begun && h.state < handshakeRuns {
+	if h := cn.handshake; cn.guest.shaken && h.state < handshakeRuns {
 		s.abort(h)
 	}
 	cn.handshake = nil

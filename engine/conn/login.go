@@ -42,7 +42,7 @@ func (s *Set) Authenticated(cn *Conn, principal, mechanism string) {
 	known.Principal, known.Mechanism = principal, mechanism
 	cn.session, cn.gate = &known, gateOpen
 	s.deadlines.Remove(&cn.deadline)
-	s.guests.remove(cn)
+	s.guests.remove(cn, s.now)
 	if b := cn.in.buf; b != nil && b.Mark == markGuest {
 		b.Mark = 0
 		s.received += int64(len(b.Mem))

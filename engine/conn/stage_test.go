@@ -19,6 +19,7 @@ type secureWorld struct {
 	jobs    []func()
 	clients []*secureClient
 	aborted int
+	host    string // of the next clients
 }
 
 type secureClient struct {
@@ -38,7 +39,7 @@ func (c counted) Abort() { *c.aborted++ }
 func (w *secureWorld) Accept() stage.Handshake { return counted{fake.Acceptor{}.Accept(), &w.aborted} }
 
 func newSecureWorld(t *testing.T, budget int64) *secureWorld {
-	w := &secureWorld{world: newWorld(t, budget)}
+	w := &secureWorld{world: newWorld(t, budget), host: "10.0.0.1"}
 	w.s.core.LoginTimeout = time.Minute
 	w.s.Limit(Limits{Guests: 100})
 	w.echo, w.s.core.Pool.Poison = true, true
@@ -55,7 +56,7 @@ func (w *secureWorld) dial(principal string) *secureClient {
 	fd := int32(len(w.clients) + 1)
 	k := &secureClient{Client: fake.NewClient(uint64(fd), principal), sock: new(sock)}
 	w.socks[fd], w.order, w.clients, k.in = k.sock, append(w.order, k.sock), append(w.clients, k), k.Hello()
-	w.s.Adopt(&Newcomer{Fd: fd, Host: "10.0.0.1", Unknown: true, TLS: w})
+	w.s.Adopt(&Newcomer{Fd: fd, Host: w.host, Unknown: true, TLS: w})
 	return k
 }
 
@@ -162,4 +163,50 @@ func TestSlowHandshakesHoldNothing(t *testing.T) {
 	if w.settle(1 << 20); w.aborted != 2*maxSteps || w.s.live+w.s.handshakes.running != 0 {
 		t.Fatalf("%d aborted, %d connections", w.aborted, w.s.live)
 	}
+}
+
+func TestWastedHandshakesAreSlowedDown(t *testing.T) {
+	w := newSecureWorld(t, 64<<20)
+	// begun says how many of a dozen hellos from an address are worked on at once. None is finished.
+	begun := func(host string) int {
+		w.host = host
+		for range 12 {
+			w.dial("")
+		}
+		w.run()
+		n := len(w.jobs)
+		for cn := range w.s.All() {
+			w.s.HangUp(cn)
+		}
+		for w.work() {
+			w.run()
+		}
+		w.now = w.now.Add(suspectGap)
+		return n
+	}
+	expect := func(host string, want ...int) {
+		t.Helper()
+		for i, n := range want {
+			if got := begun(host); got != n {
+				t.Fatalf("%s, dozen %d: %d begun, want %d", host, i, got, n)
+			}
+		}
+	}
+	expect("10.0.0.7", 12, 12, 1)
+	expect("10.0.0.8", 12)
+	w.now = w.now.Add(debtMax)
+	expect("10.0.0.7", 12, 12, 1)
+	patient := []*secureClient{w.dial("User:a"), w.dial("User:b")}
+	for _, k := range patient {
+		k.Seal(request(protocol.Produce, 7, "", 10))
+	}
+	w.settle(1 << 20)
+	w.now = w.now.Add(suspectGap)
+	w.settle(1 << 20)
+	for _, k := range patient {
+		if len(k.plain.correlations()) != 1 {
+			t.Fatalf("a suspect is not served: %v", k.err)
+		}
+	}
+	expect("10.0.0.7", 12, 12, 12) // somebody has logged in from there
 }
