@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"runtime"
 	"testing"
 
@@ -81,6 +82,26 @@ func TestBombsHoldUpNobody(t *testing.T) {
 	for i := range bombs { // they are within the topic's limit
 		if p := produced(t, r.answer(attacker, bomb)); p.ErrorCode != 0 || p.BaseOffset != int64(i) {
 			t.Fatalf("large batch %d: %+v", i, p)
+		}
+	}
+}
+
+// A helper works on a large batch in the receive buffer, which the connection meanwhile needs for the next one.
+func TestLargeBatchesOutliveTheirReceives(t *testing.T) {
+	r := newRig(t, 1)
+	r.cores[0].pool.Poison = true
+	r.create("t", 1, raftmeta.Config{Name: "cleanup.policy", Value: "compact"})
+	var b batch.Builder
+	b.Reset(batch.Options{Codec: batch.Gzip})
+	noise := make([]byte, 3*copiedBelow)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	b.Add(1_700_000_000_000, []byte("key"), noise, nil)
+	v, _ := b.Finish()
+	fd, req := r.connect(0), produceRequest("t", 0, v)
+	r.write(fd, bytes.Repeat(formatter.AppendRequest(nil, req, 1), 10))
+	for i := range 10 {
+		if p := produced(t, r.answer(fd, req)); p.ErrorCode != 0 || p.BaseOffset != int64(i) {
+			t.Fatalf("batch %d: %+v", i, p)
 		}
 	}
 }

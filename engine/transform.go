@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"millrace/internal/queue"
@@ -25,6 +26,9 @@ const (
 	// transformPart of the core's memory budget is the most that batches take which are with
 	// helpers or wait for them; then more producers wait.
 	transformPart = 8
+	// copiedBelow is the size of batches that are copied for a helper, since they would hold a receive buffer of many
+	// times their size. Larger ones stay where they are: their copies would keep the collector busy.
+	copiedBelow = 64 << 10
 	// faultsMax is how many records of a batch are named in its refusal.
 	faultsMax = 1000
 )
@@ -82,10 +86,14 @@ func (p *partition) mayTransform() bool {
 		cfg.Validation == configdef.ValidationFull
 }
 
-// transform sends a copy of the batch to a helper. Closer: it looks at the records, too.
+// transform sends the batch to a helper. Closer: it looks at the records, too.
 func (c *Core) transform(part *partition, s *produceSub, p *producePart, v batch.View, closer bool) {
 	number := c.push(part, s, p, len(v))
-	v = append(batch.View(nil), v...)
+	if len(v) < copiedBelow {
+		v = slices.Clone(v)
+	} else {
+		c.holdRequest(s)
+	}
 	spec := transformSpec{
 		cfg: part.topic.cfg, limits: c.scratch.limits, closer: closer,
 		topic: part.topic.meta.Name, index: part.tp.Partition, inflated: batch.UsualInflated,
