@@ -173,10 +173,12 @@ func lyingCounts(ctx context.Context) {
 
 // inflation sends batches below max.message.bytes that become as large as their codec allows, up to 200 MB.
 func inflation(ctx context.Context) {
+	key := []byte("key")
 	bombs := []kmsg.Request{
-		produce(inspectedTopic, batch.Gzip, 200e6), produce(inspectedTopic, batch.Zstd, 200e6),
-		produce(inspectedTopic, batch.LZ4, 200e6), produce(inspectedTopic, batch.Snappy, 20e6),
-		produce(inspectedTopic, batch.Zstd, 60e6),
+		produce(inspectedTopic, batch.Gzip, key, 200e6), produce(inspectedTopic, batch.Zstd, key, 200e6),
+		produce(inspectedTopic, batch.LZ4, key, 200e6), produce(inspectedTopic, batch.Zstd, key, 60e6),
+		// Without a key it is inflated and refused. Stored, these megabytes would be anybody's load of writes.
+		produce(inspectedTopic, batch.Snappy, nil, 20e6),
 	}
 	swarm(ctx, addresses, func(from int) {
 		by(login(*victim, from, password))(func(c *wire.Conn) { _, _ = c.Ask(bombs[rand.N(len(bombs))]) })

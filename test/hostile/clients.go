@@ -67,10 +67,10 @@ func login(addr string, from int, password string) (*wire.Conn, error) {
 }
 
 // produce is a request with one record of so many zeros.
-func produce(topic string, codec batch.Codec, size int) kmsg.Request {
+func produce(topic string, codec batch.Codec, key []byte, size int) kmsg.Request {
 	var b batch.Builder
 	b.Reset(batch.Options{Codec: codec})
-	b.Add(time.Now().UnixMilli(), []byte("key"), make([]byte, size), nil)
+	b.Add(time.Now().UnixMilli(), key, make([]byte, size), nil)
 	v, _ := b.Finish()
 	return &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 10_000, Topics: []kmsg.ProduceRequestTopic{
 		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: v}}}}}
@@ -78,13 +78,8 @@ func produce(topic string, codec batch.Codec, size int) kmsg.Request {
 
 // seen is what honest clients have had.
 type seen struct {
-	rounds []time.Duration // p99 of each
+	p99    time.Duration
 	logins []time.Duration
-}
-
-// p99 is in milliseconds.
-func (s *seen) p99() float64 {
-	return slices.Sorted(slices.Values(s.rounds))[len(s.rounds)/2].Seconds() * 1000
 }
 
 // use produces, and lets newcomers log in, until ctx ends. Nobody tries twice.
@@ -115,7 +110,7 @@ func (s *seen) write(ctx context.Context, addr string) error {
 		return fmt.Errorf("a producer is locked out: %w", err)
 	}
 	defer c.Close()
-	req := produce(honestTopic, batch.None, 1000)
+	req := produce(honestTopic, batch.None, nil, 1000)
 	var took []time.Duration
 	for due := time.Now(); took == nil || ctx.Err() == nil; due = due.Add(4 * time.Millisecond) {
 		time.Sleep(time.Until(due))
@@ -129,6 +124,6 @@ func (s *seen) write(ctx context.Context, addr string) error {
 		took = append(took, time.Since(due))
 	}
 	slices.Sort(took)
-	s.rounds = append(s.rounds, took[len(took)*99/100])
+	s.p99 = took[len(took)*99/100]
 	return nil
 }

@@ -2,13 +2,15 @@
 // use it: their p99 may double, the broker may grow by 256 MiB, and no newcomer may fail to log in.
 //
 // Attackers stand for other machines: they have addresses of their own in 127/8, and run on one processor, where
-// they give way to all others. Attack and peace take turns, so that both have the same noise.
+// they give way to all others. Attack and peace take turns, so that both have the same noise; where the hypervisor takes
+// processors away more rounds are played, and the quietest count.
 //
 // Not its job: what is answered to whom (test/broker, test/compat).
 package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -27,6 +29,7 @@ import (
 
 	"millrace/bench/process"
 	"millrace/bench/workspace"
+	"millrace/loadgen/result"
 	"millrace/test/pki"
 )
 
@@ -34,13 +37,16 @@ var (
 	only   = flag.String("only", "", "attacks, with commas between")
 	engine = flag.String("io", "auto", "the broker's engine")
 	span   = flag.Duration("duration", 4*time.Second, "of an attack, and of the peace before it")
-	rounds = flag.Int("n", 3, "of each attack; medians count")
+	rounds = flag.Int("n", 5, "of each attack; medians count")
 	victim = flag.String("victim", "", "be the attacker of this address")
 )
 
 const (
 	slowerMost = 2
 	growthMost = 256 << 20
+	// playedMost times as many rounds are played as are wanted.
+	playedMost = 3
+	stolenMost = 0.01 // of the processors' time, in a quiet round
 )
 
 func main() {
@@ -62,8 +68,8 @@ func main() {
 			return err
 		}
 		defer w.Remove()
-		fmt.Println("| attack | tries | p99 ms in peace | under attack | ratio | MiB more | logins | slowest, ms |\n" +
-			"|---|---|---|---|---|---|---|---|")
+		fmt.Println("| attack | tries | % stolen | p99 ms in peace | under attack | ratio | MiB more | logins | " +
+			"slowest, ms |\n|---|---|---|---|---|---|---|---|---|")
 		for _, a := range chosen {
 			if failed := endure(ctx, w, a); failed != nil {
 				err = errors.Join(err, fmt.Errorf("%s: %w", a.name, failed))
@@ -102,20 +108,26 @@ func endure(ctx context.Context, w *workspace.Workspace, a attack) error {
 	if err != nil {
 		return err
 	}
-	var peace, war seen
-	before, tries := memory(b, "VmRSS"), 0
-	for round := 0; round < *rounds && err == nil && (round == 0 || !a.lawful); round++ {
-		time.Sleep(time.Second) // what an attack has left is cleared away
-		calm, cancel := context.WithTimeout(ctx, *span)
-		err = errors.Join(peace.use(calm, b.Addr), beside(ctx, a, b.Addr, &war, &tries))
-		cancel()
+	before, wanted := memory(b, "VmRSS"), *rounds
+	if a.lawful {
+		wanted = 1
 	}
-	if err != nil {
-		return fmt.Errorf("%w\n%s", err, b.LastWords())
+	var all []round
+	var logins []time.Duration
+	tries := 0
+	for len(all) < wanted || !a.lawful && len(all) < playedMost*wanted && all[wanted-1].stolen > stolenMost {
+		r, err := play(ctx, a, b.Addr)
+		if err != nil {
+			return fmt.Errorf("%w\n%s", err, b.LastWords())
+		}
+		all, tries, logins = append(all, r), tries+r.tries, append(logins, r.war.logins...)
+		slices.SortFunc(all, func(x, y round) int { return cmp.Compare(x.stolen, y.stolen) })
 	}
-	slower, grown := war.p99()/peace.p99(), memory(b, "VmHWM")-before
-	fmt.Printf("| %s | %d | %.2f | %.2f | %.2f | %d | %d | %d |\n", a.what, tries, peace.p99(), war.p99(), slower,
-		grown>>20, len(war.logins), slices.Max(war.logins).Milliseconds())
+	all = all[:wanted]
+	peace, war := median(all, func(r round) seen { return r.peace }), median(all, func(r round) seen { return r.war })
+	slower, grown := war/peace, memory(b, "VmHWM")-before
+	fmt.Printf("| %s | %d | %.1f | %.2f | %.2f | %.2f | %d | %d | %d |\n", a.what, tries, 100*all[wanted-1].stolen,
+		peace, war, slower, grown>>20, len(logins), slices.Max(logins).Milliseconds())
 	switch code, _ := b.Stop(time.Minute); {
 	case code != 0:
 		return fmt.Errorf("the broker ends with %d: %s", code, b.LastWords())
@@ -127,6 +139,35 @@ func endure(ctx context.Context, w *workspace.Workspace, a attack) error {
 		return errors.New("honest clients are slowed too much")
 	}
 	return nil
+}
+
+// round is a time of peace, and one under attack.
+type round struct {
+	peace, war seen
+	tries      int
+	stolen     float64 // share of the processors' time
+}
+
+func play(ctx context.Context, a attack, addr string) (r round, err error) {
+	time.Sleep(time.Second) // what an attack has left is cleared away
+	began := time.Now()
+	from, errFrom := result.ReadMachine()
+	calm, cancel := context.WithTimeout(ctx, *span)
+	defer cancel()
+	err = errors.Join(r.peace.use(calm, addr), beside(ctx, a, addr, &r.war, &r.tries))
+	to, errTo := result.ReadMachine()
+	r.stolen = (to.Steal - from.Steal) / time.Since(began).Seconds() / float64(to.Cores)
+	return r, errors.Join(err, errFrom, errTo)
+}
+
+// median is that of the rounds' p99, in milliseconds.
+func median(rounds []round, of func(round) seen) float64 {
+	var all []time.Duration
+	for _, r := range rounds {
+		all = append(all, of(r).p99)
+	}
+	slices.Sort(all)
+	return all[len(all)/2].Seconds() * 1000
 }
 
 // beside uses the broker while an attacker runs. That says a line when it is at full strength, and its count at last.
