@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/bench/brokers"
@@ -27,6 +28,7 @@ type rolling struct {
 	*brokers.Cluster
 	door net.Listener // the one address to bootstrap from
 	lull net.Listener // see hold
+	away atomic.Int32 // the node that is being restarted
 
 	mu       sync.Mutex
 	restarts int
@@ -93,6 +95,8 @@ func (r *rolling) restart(ctx context.Context, kill bool) error {
 		return r.err
 	}
 	n := r.Nodes[r.restarts%len(r.Nodes)]
+	r.away.Store(n.ID)
+	defer r.away.Store(0)
 	if r.restarts++; kill {
 		n.Kill()
 		r.err = r.Start(ctx)
@@ -115,16 +119,19 @@ func (r *rolling) hold() {
 	}
 }
 
-// admit passes connections on to the first broker that takes them, as a load balancer does.
+// admit passes connections on to the first broker that takes them and is not being restarted, as a load balancer does.
 func (r *rolling) admit() {
 	pass := func(to, from net.Conn) {
 		_, _ = io.Copy(to, from)
 		to.Close()
 	}
 	for client, err := r.door.Accept(); err == nil; client, err = r.door.Accept() {
-		for _, addr := range r.Addrs() {
+		for _, n := range r.Nodes {
+			if n.ID == r.away.Load() {
+				continue
+			}
 			var server net.Conn
-			if server, err = net.Dial("tcp", addr); err == nil {
+			if server, err = net.Dial("tcp", n.Addr); err == nil {
 				go pass(server, client)
 				go pass(client, server)
 				break
