@@ -1,9 +1,10 @@
 """The confluent-kafka suite (librdkafka)."""
 
+import os
 import time
 
 import confluent_kafka
-from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaException, Producer
+from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, KafkaException, Producer
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import (AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource,
                                    NewPartitions, NewTopic, OffsetSpec, ResourceType)
@@ -43,11 +44,22 @@ def flush(p):
         raise KafkaException(send.errors.pop())
 
 
+def of_leader(ask, *args):
+    """librdkafka asks for offsets once, and leaves it to the caller if the leader has just moved."""
+    def answer():
+        try:
+            return [ask(*args, timeout=10)]
+        except KafkaException as e:
+            if "ROLLING" not in os.environ or e.args[0].code() != KafkaError.NOT_LEADER_FOR_PARTITION:
+                raise
+    return eventually("a leader answers", answer)[0]
+
+
 def read_all(topic, partitions):
     c = consumer(f"{PREFIX}-read")
     ends = {}
     for part in range(partitions):
-        ends[part] = c.get_watermark_offsets(TopicPartition(topic, part), timeout=10)[1]
+        ends[part] = of_leader(c.get_watermark_offsets, TopicPartition(topic, part))[1]
     c.assign([TopicPartition(topic, part, 0) for part in range(partitions)])
     got, next_offset, limit = [], {p: 0 for p in ends}, time.monotonic() + 60
     while any(next_offset[p] < ends[p] for p in ends):
@@ -152,10 +164,10 @@ def offsets():
     flush(p)
     c = consumer(f"{PREFIX}-offsets")
     tp = TopicPartition(topic, 0)
-    equal(c.get_watermark_offsets(tp, timeout=10), (0, 100), "watermarks")
-    found = c.offsets_for_times([TopicPartition(topic, 0, base + 495)], timeout=10)[0]
+    equal(of_leader(c.get_watermark_offsets, tp), (0, 100), "watermarks")
+    found = of_leader(c.offsets_for_times, [TopicPartition(topic, 0, base + 495)])[0]
     equal(found.offset, 50, "offset by time")
-    late = c.offsets_for_times([TopicPartition(topic, 0, base + 5000)], timeout=10)[0]
+    late = of_leader(c.offsets_for_times, [TopicPartition(topic, 0, base + 5000)])[0]
     equal(late.offset, -1, "offset after the last")
     c.assign([TopicPartition(topic, 0, found.offset)])
     equal(take(c, 1)[0].value(), b"50", "record at the offset")
@@ -238,7 +250,7 @@ def admin():
     cut = TopicPartition(topic, 1, 4)
     equal(done(a.delete_records([cut]))[cut].low_watermark, 4, "low watermark")
     c = consumer(f"{PREFIX}-after")
-    equal(c.get_watermark_offsets(cut, timeout=10), (4, 10), "after deleting records")
+    equal(of_leader(c.get_watermark_offsets, cut), (4, 10), "after deleting records")
     c.close()
     cluster = a.describe_cluster().result(10)
     check(cluster.cluster_id and len(cluster.nodes) >= 1, f"cluster {cluster}")
