@@ -3,6 +3,7 @@ package franz
 import (
 	"context"
 	"testing"
+	"time"
 
 	"millrace/loadgen/cluster"
 	"millrace/loadgen/raw"
@@ -46,7 +47,11 @@ func TestWorkOfABroker(t *testing.T) {
 			if r, err = raw.Run(context.Background(), c); err != nil {
 				t.Fatal(err)
 			}
-			if n := usage(t, p).Since(*before).Work[result.CopiedBytes]; n < r.ReceivedBytes || n > 2*r.ReceivedBytes {
+			var n int64 // a client may have bytes before the core has heard that they are out
+			for late := time.Now().Add(10 * time.Second); n < r.ReceivedBytes && time.Now().Before(late); {
+				n = usage(t, p).Since(*before).Work[result.CopiedBytes]
+			}
+			if n < r.ReceivedBytes || n > 2*r.ReceivedBytes {
 				t.Errorf("%d bytes copied for %d read", n, r.ReceivedBytes)
 			}
 		})
