@@ -38,8 +38,8 @@ const (
 	stallSessions = 2
 	// leavePatience bounds the wait for the others, in sessions.
 	leavePatience = 2
-	// For so many thirds of a session after it, clients are told where to go: about as long as Kafka does. Some get over
-	// a coordinator that says that it has moved, but not over one that is gone.
+	// For so many thirds of a session after it, clients are told where to go: about as long as Kafka does. Some get
+	// over a coordinator that says that it has moved, but not over one that is gone.
 	lingerThirds = 2
 )
 

@@ -252,7 +252,8 @@ func (c *Cluster) Create(ctx context.Context, topic string, partitions int32, co
 
 func (n *Node) knows(topic string) bool {
 	m, err := n.Metadata()
-	return err == nil && slices.ContainsFunc(m.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == topic })
+	return err == nil &&
+		slices.ContainsFunc(m.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == topic })
 }
 
 // Restart is one step of a rolling restart.

@@ -2,8 +2,8 @@
 // use it: their p99 may double, the broker may grow by 256 MiB, and no newcomer may fail to log in.
 //
 // Attackers stand for other machines: they have addresses of their own in 127/8, and run on one processor, where
-// they give way to all others. Attack and peace take turns, so that both have the same noise; where the hypervisor takes
-// processors away more rounds are played, and the quietest count.
+// they give way to all others. Attack and peace take turns, so that both have the same noise; where the hypervisor
+// takes processors away more rounds are played, and the quietest count.
 //
 // Not its job: what is answered to whom (test/broker, test/compat).
 package main

@@ -73,7 +73,8 @@ func (c *campaign) example(ctx context.Context, name, dir string) {
 		what, err := "install", error(nil)
 		switch {
 		case strings.Contains(command, "consumer"):
-			// All are of one group. Who loses its LeaveGroup stays for a session, which each new coordinator begins anew.
+			// All are of one group. Who loses its LeaveGroup stays for a session, which each new coordinator
+			// begins anew.
 			resume := c.broker.holdRestarts()
 			what, err = "consumer", x.until(ctx, delivered)
 			resume()

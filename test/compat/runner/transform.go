@@ -23,7 +23,7 @@ type flow struct {
 	client    string
 	command   func(*tools) *exec.Cmd
 	givesUp   bool             // where no broker is reached for a moment: it may be started again
-	frail     func(error) bool // says that an error is how the client fails when brokers restart, Kafka's too
+	frail     func(error) bool // says that an error is the client's own way to fail when brokers restart
 	in, out   string
 	now       *dialogue // the instance at work
 	pending   int       // records of the transaction that is open
@@ -110,7 +110,8 @@ func (c *campaign) transform(ctx context.Context) {
 		for _, f := range flows {
 			if !f.failed {
 				all.Go(func() {
-					f.failed = c.judge("txn "+f.client, s.name, func() error { return c.supervised(ctx, f, s.do) }) != nil
+					step := func() error { return c.supervised(ctx, f, s.do) }
+					f.failed = c.judge("txn "+f.client, s.name, step) != nil
 				})
 			}
 		}
