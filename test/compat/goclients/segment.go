@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -35,6 +36,10 @@ func (segment) produce(ctx context.Context, topic, codec string, _ bool, rs []kg
 			RequiredAcks: kafka.RequireAll, BatchTimeout: 5 * time.Millisecond,
 			BatchSize: len(messages), BatchBytes: 8 << 20,
 			Balancer: kafka.BalancerFunc(func(kafka.Message, ...int) int { return int(p) })}
+		if os.Getenv("ROLLING") != "" {
+			// It hears of a new leader up to 6 s late, and its ten attempts end after 7 s: too soon if that moves again.
+			w.MaxAttempts = 30
+		}
 		err := w.WriteMessages(ctx, messages...)
 		if closeErr := w.Close(); err == nil {
 			err = closeErr
