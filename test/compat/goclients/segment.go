@@ -37,7 +37,7 @@ func (segment) produce(ctx context.Context, topic, codec string, _ bool, rs []kg
 			BatchSize: len(messages), BatchBytes: 8 << 20,
 			Balancer: kafka.BalancerFunc(func(kafka.Message, ...int) int { return int(p) })}
 		if os.Getenv("ROLLING") != "" {
-			// It hears of a new leader up to 6 s late, and its ten attempts end after 7 s: too soon if that moves again.
+			// It hears of a new leader up to 6 s late, and ten attempts end after 7 s: too soon if that moves again.
 			w.MaxAttempts = 30
 		}
 		err := w.WriteMessages(ctx, messages...)
