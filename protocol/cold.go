@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 
@@ -11,7 +12,8 @@ import (
 
 // Decode reads the body of a request off the hot path. kmsg allocates arrays by their
 // counts, which it holds against one byte per element only: up to some hundred times
-// what the bytes justify. So the body's shape is walked first (Elements).
+// what the bytes justify. So the body's shape is walked first (Elements). The result lies in a
+// copy of body.
 func Decode(key Key, version int16, body []byte) (kmsg.Request, error) {
 	if _, err := Elements(key, version, body); err != nil && !mutant.TrustCounts {
 		return nil, err
@@ -24,7 +26,7 @@ func Decode(key Key, version int16, body []byte) (kmsg.Request, error) {
 		req = &TxnMarkersRequest{WriteTxnMarkersRequest: markers}
 	}
 	req.SetVersion(version)
-	if err := req.ReadFrom(body); err != nil {
+	if err := req.ReadFrom(bytes.Clone(body)); err != nil {
 		return nil, fmt.Errorf("%w: %v: %w", ErrMalformed, key, err)
 	}
 	return req, nil

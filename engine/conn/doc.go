@@ -20,4 +20,5 @@
 //	    none can keep the others from finishing (memory.go, large.go).
 //	I6  Until it has a principal, a connection takes a bounded time, and nothing of the others' receive
 //	    buffers (guest.go); only the requests of a login are decoded (login.go).
+//	I7  Wide requests of the cold APIs cannot take most of a core, however many they are (wide.go).
 package conn

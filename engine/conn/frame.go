@@ -59,11 +59,17 @@ func (s *Set) TakeFrame(cn *Conn) *Frame {
 		s.pause(cn, why)
 		return nil
 	}
+	if s.isWide(keyOf(b), int(size)) && s.wide.defers(s, cn, int(size)) {
+		return nil
+	}
 	in.rd += int(4 + size)
 	in.frame = int(4 + size)
 	in.proven = max(in.proven, in.frame)
 	return s.admit(cn, b[4:4+size:4+size])
 }
+
+// keyOf is the API of the request that begins with b, which has its size in front.
+func keyOf(b []byte) protocol.Key { return protocol.Key(binary.BigEndian.Uint16(b[4:])) }
 
 // partOfFrame notes how much of a frame is needed, of which b is here. A large one that has to
 // wait for something else than its bytes is left in the socket until then.
@@ -76,7 +82,11 @@ func (s *Set) partOfFrame(cn *Conn, b []byte, need int) {
 		return
 	}
 	if len(b) >= 4+minFrame && cn.phase == phaseOpen {
-		if why := s.mustWait(cn, b); why != 0 {
+		why := s.mustWait(cn, b)
+		if why == 0 && s.wide.parked >= parkedMax && s.isWide(keyOf(b), need) {
+			why = PauseMemory
+		}
+		if why != 0 {
 			s.large.end(s, cn)
 			s.pause(cn, why)
 			return
@@ -136,6 +146,9 @@ func (s *Set) admit(cn *Conn, frame []byte) *Frame {
 
 // Malformed closes the connection of a request that has a good header only.
 func (s *Set) Malformed(f *Frame) {
+	if s.isWide(f.Key, len(f.Body)) {
+		s.wide.restUntil = max(s.wide.restUntil, s.now.Add(wasteRest))
+	}
 	if cn := s.Find(f.To); cn != nil {
 		s.badFrame(cn, "a request that cannot be read", "api", f.Key.String(), "version", f.Version,
 			"size", len(f.Body))

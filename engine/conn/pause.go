@@ -20,10 +20,11 @@ const (
 	PauseStorage                   // it produces, and storage is behind
 	PauseMemory                    // there is no memory for its next bytes
 	PauseLarge                     // nor, now, for the rest of its large frame
+	PauseWide                      // its next request is a wide one, and waits for its turn
 
-	pausedServing = PauseOrder | PauseMany | PauseMoving | PauseBudget
+	pausedServing = PauseOrder | PauseMany | PauseMoving | PauseBudget | PauseWide
 	pausedWaiting = PauseStorage | PauseMemory // those are in Set.waiting
-	pausedByUs    = pausedWaiting | PauseLarge | PauseBudget
+	pausedByUs    = pausedWaiting | PauseLarge | PauseBudget | PauseWide
 )
 
 // maxInFlight requests of a connection may wait for responses.
@@ -67,7 +68,7 @@ func (s *Set) Unpause(to Ref, why Pause) {
 // copies of too many others. The connection is looked at again when a response is ready, and when
 // it is out.
 func (s *Set) mustWait(cn *Conn, b []byte) Pause {
-	size, key := int64(binary.BigEndian.Uint32(b)), protocol.Key(binary.BigEndian.Uint16(b[4:]))
+	size, key := int64(binary.BigEndian.Uint32(b)), keyOf(b)
 	switch {
 	case s.quotas.On() && key == protocol.Produce && s.queues(cn):
 		return PauseBudget

@@ -184,4 +184,5 @@ func (s *Set) Handed(at clock.Instant) {
 		s.core.Stats.APIs[a.key].Latency.Observe(int64(at-a.started+999) / 1000)
 	}
 	s.answered = s.answered[:0]
+	s.wide.handed(s, at)
 }

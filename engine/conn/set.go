@@ -76,6 +76,7 @@ type Set struct {
 	promised  int64 // responses that have none yet
 	copied    int64 // bytes of requests that handlers have copies of
 	large     largeFrames
+	wide      wideFrames
 	frame     Frame // that is being served
 	admission admission
 
@@ -115,6 +116,7 @@ func (s *Set) Resume() {
 	}
 	s.unmute()
 	s.large.resume(s)
+	s.wide.resume(s)
 }
 
 // Next is a connection that is to be served, nil when there is none.
@@ -140,7 +142,7 @@ func (s *Set) Wakes() clock.Instant {
 	if s.ready.Len() > 0 || len(s.released) > 0 {
 		return s.now
 	}
-	next := min(s.large.wakes(s.now), s.muted.Next(), s.admission.held.Next())
+	next := min(s.large.wakes(s.now), s.wide.wakes(s.now), s.muted.Next(), s.admission.held.Next())
 	if len(s.waiting) > 0 {
 		next = min(next, s.retry)
 	}

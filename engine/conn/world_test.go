@@ -21,6 +21,7 @@ type world struct {
 	t      testing.TB
 	s      *Set
 	now    clock.Instant
+	handed clock.Instant // when the last turn ended
 	ops    []netio.Op
 	timers []timer
 	socks  map[int32]*sock
@@ -97,6 +98,8 @@ func (w *world) run() {
 // turn is one turn, in which the kernel moves up to most bytes each way.
 func (w *world) turn(most int) (busy bool) {
 	w.s.Begin(w.now)
+	w.s.Handed(w.handed)
+	w.handed = w.now
 	for i := 0; i < len(w.timers); {
 		if x := w.timers[i]; x.at <= w.now {
 			w.timers = slices.Delete(w.timers, i, i+1)
@@ -121,7 +124,7 @@ func (w *world) turn(most int) (busy bool) {
 	for i := range ops {
 		w.submit(&ops[i])
 	}
-	return busy || len(ops) > 0
+	return busy || len(ops) > 0 || w.s.wide.wakes(w.now) == w.now
 }
 
 func (w *world) serve(cn *Conn) {

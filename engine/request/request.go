@@ -45,8 +45,8 @@ type Request struct {
 	in          *commit // that it is part of, or nil
 }
 
-// Decode makes a request of a frame; nil: it cannot be read, and its connection ends. The body is
-// copied: decoded byte slices lie in it for as long as the handler likes.
+// Decode makes a request of a frame; nil: it cannot be read, and its connection ends. The handler may
+// keep what is decoded for as long as it likes.
 func (c *Core) Decode(f *conn.Frame) *Request {
 	if f.Key == protocol.OffsetCommit && len(f.Body) <= hot.CommitMax {
 		return c.decodeCommit(f)
@@ -59,7 +59,7 @@ func (c *Core) Decode(f *conn.Frame) *Request {
 		return rq
 	}
 	var err error
-	rq.Message, err = protocol.Decode(f.Key, f.Version, append([]byte(nil), f.Body...))
+	rq.Message, err = protocol.Decode(f.Key, f.Version, f.Body)
 	if err != nil || repetitive(rq.Message) {
 		c.Net.Malformed(f)
 		return nil

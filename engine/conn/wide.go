@@ -1,0 +1,97 @@
+package conn
+
+import (
+	"time"
+
+	"millrace/internal/clock"
+	"millrace/internal/heap"
+	"millrace/protocol"
+)
+
+// A request of the cold APIs may name a hundred thousand things, and its handler then has the core for tenths of a
+// second. Wide requests therefore take turns: whatever their number, others wait for one of them at a time, and keep
+// most of the core. Those of honest clients are short work, and hardly notice.
+
+const (
+	// wideFrame is the size from which a request may be many milliseconds of work.
+	wideFrame = 8 << 10
+	// wideBytes of them are begun in a turn, and the one that exceeds that.
+	wideBytes = 128 << 10
+	// After a turn that took longTurn with them, they rest for restTimes its length.
+	longTurn  = 10 * time.Millisecond
+	restTimes = 3
+	// wasteRest follows one that cannot be read.
+	wasteRest = 100 * time.Millisecond
+	// parkedMax is how many bytes of them wait in memory before others are left in their sockets.
+	parkedMax = 16 << 20
+	// wideDelay for each byte is added to its arrival: small ones go first, and none waits for ever.
+	wideDelay = 16 * time.Microsecond
+)
+
+// wideFrames are the wide requests of a core.
+type wideFrames struct {
+	waiting   heap.Heap[wideFrameOf]
+	parked    int           // their bytes
+	begun     int           // bytes, in this turn
+	turn      clock.Instant // when the last turn began that had to do with them; 0: it is accounted for
+	restUntil clock.Instant
+}
+
+type wideFrameOf struct {
+	slot, gen uint32
+	size      int
+}
+
+func (s *Set) isWide(key protocol.Key, size int) bool {
+	return size >= wideFrame && !s.rule(key).Overlaps
+}
+
+// defers says whether the whole frame that is next on a connection has to wait for its turn.
+func (w *wideFrames) defers(s *Set, cn *Conn, size int) bool {
+	switch {
+	case cn.called:
+		cn.called = false
+	case w.waiting.Len() > 0 || !w.open(s.now):
+		w.waiting.Push(s.now.Add(time.Duration(size)*wideDelay), wideFrameOf{cn.slot, cn.gen, size}, nil)
+		w.parked += size
+		s.pause(cn, PauseWide)
+		return true
+	default:
+		w.begun += size
+	}
+	w.turn = s.now
+	return false
+}
+
+func (w *wideFrames) open(now clock.Instant) bool { return w.begun < wideBytes && now >= w.restUntil }
+
+// handed begins a turn; the last one has ended at that time.
+func (w *wideFrames) handed(s *Set, at clock.Instant) {
+	if took := at.Sub(w.turn); w.turn != 0 && took >= longTurn {
+		w.restUntil = max(w.restUntil, at).Add(restTimes * took)
+	}
+	if w.turn, w.begun = 0, 0; s.copied >= wideFrame { // an answer can be as much work as its request
+		w.turn = s.now
+	}
+}
+
+// resume calls those whose turn it is.
+func (w *wideFrames) resume(s *Set) {
+	for w.waiting.Len() > 0 && w.open(s.now) {
+		f := w.waiting.Pop()
+		w.parked -= f.size
+		if cn := s.get(f.slot, f.gen); cn != nil && cn.open() {
+			w.begun += f.size
+			cn.called = true
+			s.resume(cn, PauseWide)
+			s.serveSoon(cn)
+		}
+	}
+}
+
+func (w *wideFrames) wakes(now clock.Instant) clock.Instant {
+	if w.waiting.Len() == 0 {
+		return clock.Never
+	}
+	return max(now, w.restUntil)
+}
