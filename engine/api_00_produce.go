@@ -29,7 +29,7 @@ func (c *Core) produce(f *conn.Frame) {
 	t := c.produces.take(c.cores(), c.id)
 	t.parts = slices.Grow(t.parts, rq.Partitions) // at once: doubling leaves four times as much garbage
 	t.to, t.version, t.correlation = f.To, f.Version, f.Correlation
-	t.acks, t.timeout = rq.Acks, rq.TimeoutMillis
+	t.acks, t.timeout, t.host = rq.Acks, rq.TimeoutMillis, f.Session.Host
 	t.txn = append(t.txn, rq.TransactionalID...)
 	if t.trace = nil; c.sampler != nil {
 		t.trace = c.trace(f)
@@ -342,6 +342,7 @@ func (c *Core) subSettled(s *produceSub) {
 func (c *Core) produced(s *produceSub) {
 	t := s.task
 	t.pending--
+	t.notBefore = max(t.notBefore, s.notBefore)
 	if t.pending == 0 {
 		c.finishProduce(t)
 	}
@@ -352,6 +353,10 @@ func (c *Core) finishProduce(t *produceTask) {
 	if t.rx != nil {
 		c.net.Release(t.rx)
 		t.rx = nil
+	}
+	if t.notBefore > c.now.Mono && c.net.Find(t.to) != nil {
+		c.finishLater(t)
+		return
 	}
 	defer c.produces.put(c, t)
 	cn := c.net.Find(t.to)
@@ -379,6 +384,10 @@ func (c *Core) finishProduce(t *produceTask) {
 	if mem := c.net.Room(cn, t.to, t.answerMax()+c.scratch.hints.bytes); mem != nil {
 		c.net.Respond(cn, t.to, c.encodeProduce(t, mem, c.net.ThrottleMillis(cn)))
 	}
+}
+
+func (c *Core) finishLater(t *produceTask) {
+	c.timers.after(t.notBefore, func(c *Core) { c.finishProduce(t) })
 }
 
 func (c *Core) encodeProduce(t *produceTask, dst []byte, throttleMillis int32) []byte {

@@ -40,7 +40,11 @@ func TestCompressionBomb(t *testing.T) {
 	fd := r.connect(0)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	p := produced(t, r.ask(fd, produceRequest("t", 0, bomb)))
+	req := produceRequest("t", 0, bomb)
+	r.write(fd, formatter.AppendRequest(nil, req, 1))
+	r.now.Mono = r.now.Mono.Add(bombRest)
+	r.run()
+	p := produced(t, r.answer(fd, req))
 	runtime.ReadMemStats(&after)
 	if protocol.Code(p.ErrorCode) != protocol.MessageTooLarge {
 		t.Fatalf("code %d", p.ErrorCode)
@@ -82,6 +86,38 @@ func TestBombsHoldUpNobody(t *testing.T) {
 	for i := range bombs { // they are within the topic's limit
 		if p := produced(t, r.answer(attacker, bomb)); p.ErrorCode != 0 || p.BaseOffset != int64(i) {
 			t.Fatalf("large batch %d: %+v", i, p)
+		}
+	}
+}
+
+// Of bombs that come together one is inflated. Who waits for his refusal is treated as anybody else.
+func TestBombsAreTurnedAway(t *testing.T) {
+	r := newRig(t, 2)
+	r.create("t", 1, raftmeta.Config{Name: "cleanup.policy", Value: "compact"})
+	request := func(key []byte) *kmsg.ProduceRequest {
+		var b batch.Builder
+		b.Reset(batch.Options{Codec: batch.Zstd})
+		b.Add(1_700_000_000_000, key, make([]byte, 2*batch.UsualInflated), nil)
+		v, _ := b.Finish()
+		return produceRequest("t", 0, v)
+	}
+	for core := range r.cores {
+		fd, bomb := r.connect(core), request(nil)
+		r.write(fd, bytes.Repeat(formatter.AppendRequest(nil, bomb, 1), 5))
+		if len(r.ends[fd].got) > 0 {
+			t.Fatal("a refusal was not held back")
+		}
+		r.now.Mono = r.now.Mono.Add(heldMax)
+		r.run()
+		codes := map[protocol.Code]int{}
+		for range 5 {
+			codes[protocol.Code(produced(t, r.answer(fd, bomb)).ErrorCode)]++
+		}
+		if codes[protocol.InvalidRecord] != 1 || codes[protocol.RequestTimedOut] != 4 {
+			t.Fatalf("codes: %v", codes)
+		}
+		if p := produced(t, r.ask(fd, request([]byte("key")))); p.ErrorCode != 0 {
+			t.Fatalf("a valid large batch: %+v", p)
 		}
 	}
 }

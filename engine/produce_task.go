@@ -5,6 +5,7 @@ import (
 	"millrace/engine/conn"
 	"millrace/engine/sample"
 	"millrace/internal/arena"
+	"millrace/internal/clock"
 	"millrace/internal/mutant"
 	"millrace/protocol"
 	"millrace/protocol/batch"
@@ -16,6 +17,7 @@ import (
 // each core that owns some of the partitions has a sub-request.
 type produceTask struct {
 	to          conn.Ref
+	host        string // of the client
 	version     int16
 	acks        int16
 	timeout     int32 // ms
@@ -30,6 +32,7 @@ type produceTask struct {
 	age         uint8         // see produceTable.pass
 	waits       bool          // one of the partitions is on its way to another core
 	trace       *sample.Trace // nil unless it is sampled; only its home looks into it
+	notBefore   clock.Instant // the latest of its sub-requests'
 	next        *produceTask
 }
 
@@ -73,6 +76,8 @@ type produceSub struct {
 	last segment.Seq // the newest entry of those appended that it waits for
 	open int         // appends that are awaited, and one while they are being made
 	used bool
+
+	notBefore clock.Instant // the answer is held back until then: see transformPool.holdAnswer
 }
 
 // taskKeep is how many partitions a task may have had to keep its arrays for the next request:
@@ -102,11 +107,11 @@ func (b *produceTable) take(cores, home int) *produceTask {
 	} else {
 		b.free = t.next
 	}
-	t.next, t.rx, t.pending, t.waits = nil, nil, 0, false
+	t.next, t.rx, t.pending, t.waits, t.notBefore = nil, nil, 0, false, 0
 	t.names, t.txn, t.topics, t.parts = t.names[:0], t.txn[:0], t.topics[:0], t.parts[:0]
 	for i := range t.subs {
 		s := &t.subs[i]
-		s.at, s.last, s.open, s.used = 0, 0, 0, false
+		s.at, s.last, s.open, s.used, s.notBefore = 0, 0, 0, false, 0
 	}
 	return t
 }

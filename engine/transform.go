@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"millrace/engine/conn"
+	"millrace/internal/clock"
 	"millrace/internal/queue"
 	"millrace/protocol"
 	"millrace/protocol/batch"
@@ -31,6 +34,14 @@ const (
 	copiedBelow = 64 << 10
 	// faultsMax is how many records of a batch are named in its refusal.
 	faultsMax = 1000
+	// After a large batch was inflated in vain, those of suspects are turned away for bombRest. Its sender's network
+	// is a suspect for suspectFor; when there are suspectsMax, all are forgotten.
+	bombRest    = time.Second
+	suspectFor  = 10 * time.Minute
+	suspectsMax = 4096
+	// Such answers go out heldGap apart, but within heldMax.
+	heldGap = 100 * time.Millisecond
+	heldMax = 5 * time.Second
 )
 
 // transformPool has the batches of a core's partitions that are delayed.
@@ -39,12 +50,29 @@ type transformPool struct {
 	usual, large transformLane
 	bytes        int          // of all delayed batches
 	ready        []*partition // have batches that wait for storage
+
+	// A bomb costs its sender nothing, and a helper a tenth of a second.
+	suspects  map[string]clock.Instant // by conn.Network: until when
+	restUntil clock.Instant
+	lastHeld  clock.Instant // when the last answer that is held back goes out
 }
 
 type transformLane struct {
 	running int
-	queue   queue.Queue[Job] // wait for a helper
+	queue   queue.Queue[*transformJob] // wait for a helper
 }
+
+// transformJob is the batch of that number among the delayed ones of a partition.
+type transformJob struct {
+	part   *partition
+	number uint32
+	spec   transformSpec
+	view   batch.View
+}
+
+func (j *transformJob) delayed() *delayedBatch { return j.part.delayed.numbered(j.number) }
+
+func (j *transformJob) network() string { return conn.Network(j.delayed().sub.task.host) }
 
 func (t *transformPool) running() int { return t.usual.running + t.large.running }
 
@@ -54,15 +82,71 @@ func (t *transformPool) full(c *Core) bool {
 
 // start lets helpers begin with what waits for them.
 func (t *transformPool) start(c *Core) {
-	t.usual.start(c, transformsAtOnce)
-	t.large.start(c, 1)
+	for t.usual.running < transformsAtOnce && t.usual.queue.Len() > 0 {
+		t.usual.run(c, t.usual.queue.Pop())
+	}
+	for t.large.running == 0 && t.large.queue.Len() > 0 {
+		if j := t.large.queue.Pop(); !t.turnsAway(c, j) {
+			t.large.run(c, j)
+		}
+	}
 }
 
-func (l *transformLane) start(c *Core, most int) {
-	for l.running < most && l.queue.Len() > 0 {
-		l.running++
-		c.jobs = append(c.jobs, l.queue.Pop())
+func (l *transformLane) run(c *Core, j *transformJob) {
+	l.running++
+	c.jobs = append(c.jobs, Job{
+		Computes: true,
+		Run:      func() any { return j.spec.apply(j.view) },
+		Then: func(c *Core, res any) {
+			l.running--
+			c.transforms.ended(c, j, res.(transformed))
+			c.transforms.start(c)
+		},
+	})
+}
+
+// ended takes a helper's result.
+func (t *transformPool) ended(c *Core, j *transformJob, res transformed) {
+	if most := j.spec.inflateLimit(); res.cut && j.spec.inflated < most {
+		if j.spec.inflated = most; !t.turnsAway(c, j) {
+			t.large.queue.Push(j)
+		}
+		return
 	}
+	if res.code != protocol.None && j.spec.inflated > batch.UsualInflated {
+		if t.suspects == nil || len(t.suspects) >= suspectsMax {
+			t.suspects = make(map[string]clock.Instant)
+		}
+		t.suspects[j.network()], t.restUntil = c.now.Mono.Add(suspectFor), c.now.Mono.Add(bombRest)
+		t.holdAnswer(c, j)
+	}
+	t.finish(c, j, res)
+}
+
+// turnsAway refuses the large batch of a suspect while those rest, with a code that has it sent again. Queued, it would
+// hold up its partition.
+func (t *transformPool) turnsAway(c *Core, j *transformJob) bool {
+	if c.now.Mono >= t.restUntil || t.suspects[j.network()] <= c.now.Mono {
+		return false
+	}
+	t.holdAnswer(c, j)
+	t.finish(c, j, transformed{code: protocol.RequestTimedOut,
+		message: "Batches from this address have inflated to megabytes and were invalid; try again"})
+	return true
+}
+
+// holdAnswer keeps a refusal back until the rest is over, so that who waits for it is not turned away next time.
+func (t *transformPool) holdAnswer(c *Core, j *transformJob) {
+	t.lastHeld = min(max(t.restUntil, t.lastHeld.Add(heldGap)), c.now.Mono.Add(heldMax))
+	j.delayed().sub.notBefore = t.lastHeld
+}
+
+func (t *transformPool) finish(c *Core, j *transformJob, res transformed) {
+	b := j.delayed()
+	b.done, b.transformed = true, res
+	t.bytes += len(b.view) - b.bytes
+	b.bytes = len(b.view)
+	c.storeDelayed(j.part)
 }
 
 // transformed is what a helper made of a batch.
@@ -71,6 +155,7 @@ type transformed struct {
 	code    protocol.Code
 	faults  []hot.RecordError
 	message string
+	cut     bool // its records become more than they may in this attempt
 }
 
 // needsTransform says whether the batch cannot be stored as it came.
@@ -98,30 +183,7 @@ func (c *Core) transform(part *partition, s *produceSub, p *producePart, v batch
 		cfg: part.topic.cfg, limits: c.scratch.limits, closer: closer,
 		topic: part.topic.meta.Name, index: part.tp.Partition, inflated: batch.UsualInflated,
 	}
-	c.enqueue(&c.transforms.usual, part, number, spec, v)
-}
-
-// enqueue has a helper of a lane apply spec to the batch of that number.
-func (c *Core) enqueue(lane *transformLane, part *partition, number uint32, spec transformSpec, v batch.View) {
-	lane.queue.Push(Job{
-		Computes: true,
-		Run:      func() any { return spec.apply(v) },
-		Then: func(c *Core, res any) {
-			lane.running--
-			t := res.(transformed)
-			if most := spec.inflateLimit(); t.code == protocol.MessageTooLarge && spec.inflated < most {
-				spec.inflated = most
-				c.enqueue(&c.transforms.large, part, number, spec, v)
-				return
-			}
-			b := part.delayed.numbered(number)
-			b.done, b.transformed = true, t
-			c.transforms.bytes += len(b.view) - b.bytes
-			b.bytes = len(b.view)
-			c.storeDelayed(part)
-			c.transforms.start(c)
-		},
-	})
+	c.transforms.usual.queue.Push(&transformJob{part, number, spec, v})
 	c.transforms.start(c)
 }
 
@@ -156,12 +218,12 @@ func (r *transformSpec) apply(v batch.View) transformed {
 	if code == protocol.None && len(w) > r.limits.MaxBytes {
 		return transformed{code: protocol.MessageTooLarge}
 	}
-	return transformed{view: w, code: code}
+	return transformed{view: w, code: code, cut: code == protocol.MessageTooLarge}
 }
 
 // refuse puts the faults of records into Kafka's words.
 func (r *transformSpec) refuse(code protocol.Code, faults []batch.RecordFault) transformed {
-	k := transformed{code: code}
+	k := transformed{code: code, cut: code == protocol.MessageTooLarge}
 	if len(faults) == 0 {
 		if code == protocol.InvalidRecord {
 			k.message = "The records are not what the header of their batch says, or cannot be read"
