@@ -35,8 +35,10 @@ var attacks = []attack{
 	{name: "guesses", what: "guessed passwords of an honest user", run: guesses},
 	{name: "sasl", what: "SASL bombs", run: saslBombs},
 	{name: "frames", what: "lying counts in every API", run: lyingCounts},
+	{name: "arrays", what: "arrays that are too long, in every API", run: stretched(protocol.MaxElements + 1)},
 	{name: "inflate", what: "decompression bombs", run: inflation},
-	{name: "widest", what: "the longest arrays that are allowed, in every API", run: widest, lawful: true},
+	{name: "widest", what: "the longest arrays that are allowed, in every API", lawful: true,
+		run: stretched(protocol.MaxElements - 100)},
 }
 
 // blows counts what has reached the broker.
@@ -162,13 +164,7 @@ func lyingCounts(ctx context.Context) {
 		binary.BigEndian.PutUint32(lie, uint32(len(lie)-4))
 		lies = append(lies, lie)
 	}
-	var next atomic.Int64
-	swarm(ctx, addresses, func(from int) {
-		by(login(*victim, from, password))(func(c *wire.Conn) {
-			_, _ = c.Write(lies[int(next.Add(1))%len(lies)])
-			_, _ = c.Read(make([]byte, 1))
-		})
-	})
+	strike(ctx, lies)
 }
 
 // inflation sends batches below max.message.bytes that become as large as their codec allows, up to 200 MB.
@@ -185,11 +181,29 @@ func inflation(ctx context.Context) {
 	})
 }
 
-func widest(context.Context) {
-	fmt.Println("attacking")
-	for _, names := range []func(int) string{name, func(int) string { return name(0) }} {
-		for _, req := range wire.Stretched(protocol.MaxElements-100, names) {
-			by(login(*victim, 1, password))(func(c *wire.Conn) { _, _ = c.Ask(req) })
+// stretched has one array of a request have so many elements.
+func stretched(elements int) func(context.Context) {
+	return func(ctx context.Context) {
+		var frames [][]byte
+		for _, req := range wire.Stretched(elements, name) {
+			if rand.N(8) > 0 { // all would be half a gigabyte; other rounds have others
+				continue
+			}
+			if f := frame(req); len(f) > elements { // else this version has no such array
+				frames = append(frames, f)
+			}
 		}
+		strike(ctx, frames)
 	}
+}
+
+// strike has users who have logged in send one of the frames each.
+func strike(ctx context.Context, frames [][]byte) {
+	var next atomic.Int64
+	swarm(ctx, addresses, func(from int) {
+		by(login(*victim, from, password))(func(c *wire.Conn) {
+			_, _ = c.Write(frames[int(next.Add(1))%len(frames)])
+			_, _ = c.Read(make([]byte, 1))
+		})
+	})
 }

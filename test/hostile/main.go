@@ -2,15 +2,14 @@
 // use it: their p99 may double, the broker may grow by 256 MiB, and no newcomer may fail to log in.
 //
 // Attackers stand for other machines: they have addresses of their own in 127/8, and run on one processor, where
-// they give way to all others. Attack and peace take turns, so that both have the same noise; where the hypervisor
-// takes processors away more rounds are played, and the quietest count.
+// they give way to all others. Attack and peace take turns, so that both have the same noise. No processor sleeps
+// meanwhile: a busy hypervisor takes milliseconds to wake one, which would be all that is measured.
 //
 // Not its job: what is answered to whom (test/broker, test/compat).
 package main
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -38,20 +37,21 @@ var (
 	engine = flag.String("io", "auto", "the broker's engine")
 	span   = flag.Duration("duration", 4*time.Second, "of an attack, and of the peace before it")
 	rounds = flag.Int("n", 5, "of each attack; medians count")
+	awake  = flag.Bool("awake", false, "keep a processor from sleeping")
 	victim = flag.String("victim", "", "be the attacker of this address")
 )
 
 const (
 	slowerMost = 2
 	growthMost = 256 << 20
-	// playedMost times as many rounds are played as are wanted.
-	playedMost = 3
-	stolenMost = 0.01 // of the processors' time, in a quiet round
 )
 
 func main() {
 	flag.Parse()
 	workspace.Main(func(ctx context.Context) error {
+		for *awake && ctx.Err() == nil {
+			_, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0)
+		}
 		chosen := slices.DeleteFunc(attacks, func(a attack) bool {
 			return *only != "" && !slices.Contains(strings.Split(*only, ","), a.name)
 		})
@@ -68,6 +68,13 @@ func main() {
 			return err
 		}
 		defer w.Remove()
+		for _, cpu := range processors() {
+			keeper := lowly(ctx, cpu, "-awake")
+			if err := keeper.Start(); err != nil {
+				return err
+			}
+			defer func() { _, _ = keeper.Process.Kill(), keeper.Wait() }()
+		}
 		fmt.Println("| attack | tries | % stolen | p99 ms in peace | under attack | ratio | MiB more | logins | " +
 			"slowest, ms |\n|---|---|---|---|---|---|---|---|---|")
 		for _, a := range chosen {
@@ -109,24 +116,23 @@ func endure(ctx context.Context, w *workspace.Workspace, a attack) error {
 		return err
 	}
 	before, wanted := memory(b, "VmRSS"), *rounds
-	if a.lawful {
+	if a.lawful { // its requests would still be served in the next peace
 		wanted = 1
 	}
 	var all []round
 	var logins []time.Duration
-	tries := 0
-	for len(all) < wanted || !a.lawful && len(all) < playedMost*wanted && all[wanted-1].stolen > stolenMost {
+	tries, stolen := 0, 0.0
+	for range wanted {
 		r, err := play(ctx, a, b.Addr)
 		if err != nil {
 			return fmt.Errorf("%w\n%s", err, b.LastWords())
 		}
 		all, tries, logins = append(all, r), tries+r.tries, append(logins, r.war.logins...)
-		slices.SortFunc(all, func(x, y round) int { return cmp.Compare(x.stolen, y.stolen) })
+		stolen += r.stolen / float64(wanted)
 	}
-	all = all[:wanted]
 	peace, war := median(all, func(r round) seen { return r.peace }), median(all, func(r round) seen { return r.war })
 	slower, grown := war/peace, memory(b, "VmHWM")-before
-	fmt.Printf("| %s | %d | %.1f | %.2f | %.2f | %.2f | %d | %d | %d |\n", a.what, tries, 100*all[wanted-1].stolen,
+	fmt.Printf("| %s | %d | %.1f | %.2f | %.2f | %.2f | %d | %d | %d |\n", a.what, tries, 100*stolen,
 		peace, war, slower, grown>>20, len(logins), slices.Max(logins).Milliseconds())
 	switch code, _ := b.Stop(time.Minute); {
 	case code != 0:
@@ -172,9 +178,7 @@ func median(rounds []round, of func(round) seen) float64 {
 
 // beside uses the broker while an attacker runs. That says a line when it is at full strength, and its count at last.
 func beside(ctx context.Context, a attack, addr string, s *seen, tries *int) error {
-	cmd := exec.CommandContext(ctx, "taskset", "-c", firstProcessor(), "chrt", "--idle", "0", os.Args[0],
-		"-victim", addr, "-only", a.name, "-duration", span.String())
-	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd := lowly(ctx, processors()[0], "-victim", addr, "-only", a.name, "-duration", span.String())
 	out, err := cmd.StdoutPipe()
 	if err := errors.Join(err, cmd.Start()); err != nil {
 		return err
@@ -191,14 +195,23 @@ func beside(ctx context.Context, a attack, addr string, s *seen, tries *int) err
 	return errors.Join(err, <-used, cmd.Wait())
 }
 
-func firstProcessor() string {
+// lowly is this program on one processor, where it gives way to all others.
+func lowly(ctx context.Context, cpu int, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "taskset",
+		append([]string{"-c", strconv.Itoa(cpu), "chrt", "--idle", "0", os.Args[0]}, args...)...)
+	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	return cmd
+}
+
+func processors() (all []int) {
 	var allowed unix.CPUSet
 	_ = unix.SchedGetaffinity(0, &allowed)
-	cpu := 0
-	for allowed.Count() > 0 && !allowed.IsSet(cpu) {
-		cpu++
+	for cpu := 0; len(all) < allowed.Count(); cpu++ {
+		if allowed.IsSet(cpu) {
+			all = append(all, cpu)
+		}
 	}
-	return strconv.Itoa(cpu)
+	return all
 }
 
 // memory is a line of /proc/PID/status, in bytes.
