@@ -72,6 +72,10 @@ func listenOn(family int, sa unix.Sockaddr, backlog int) (int32, string, error) 
 		}
 	}
 	setNoDelay(int32(fd))
+	if at, err := netip.ParseAddrPort(sockaddrString(sa)); err == nil && at.Addr().IsLoopback() {
+		// There is no network to be kind to. Where BBR is the host's choice, it would set a timer for each packet.
+		_ = unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION, "reno") // every kernel has it
+	}
 	if err := unix.Bind(fd, sa); err != nil {
 		return fail("bind", err)
 	}
