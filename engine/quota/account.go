@@ -33,12 +33,18 @@ func (m *Meters) Open(a *Account, principal, client string) {
 
 // of is an account's meter of a kind; nil: there is no limit.
 func (m *Meters) of(a *Account, kind Kind) *meter {
-	x := a.meters[kind]
-	if x != nil && x.gone {
-		x = m.again(x.bucket)
-		a.meters[kind] = x
+	if x := a.meters[kind]; x == nil || !x.gone {
+		return x
 	}
-	return x
+	return m.renew(a, kind)
+}
+
+// renew is apart so that of is inlined.
+//
+//go:noinline
+func (m *Meters) renew(a *Account, kind Kind) *meter {
+	a.meters[kind] = m.again(a.meters[kind].bucket)
+	return a.meters[kind]
 }
 
 // again is the meter of a bucket that was found earlier; nil: its limit has changed since.

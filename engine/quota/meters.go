@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"math"
 	"time"
 
 	"millrace/internal/clock"
@@ -107,8 +108,11 @@ func (k Kind) pay(paid, now, cost clock.Instant) clock.Instant {
 //
 //hot:noalloc
 func (m *Meters) charge(x *meter, units int64) {
-	most := float64(bounds[x.kind].debt)
-	cost := clock.Instant(max(min(float64(units)*x.price, most), -most))
+	exact, most := float64(units)*x.price, bounds[x.kind].debt
+	cost := clock.Instant(exact)
+	if math.Abs(exact) > float64(most) { // min and max of floats take several times as long
+		cost = clock.Instant(math.Copysign(float64(most), exact))
+	}
 	x.paid, x.pending = x.kind.pay(x.paid, m.now, cost), x.pending+cost
 	if !x.listed {
 		x.listed = true
