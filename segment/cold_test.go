@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"syscall"
 	"testing"
+	"time"
 
 	"millrace/protocol"
 	"millrace/protocol/batch"
@@ -165,6 +166,47 @@ func TestColdReadsAreShared(t *testing.T) {
 	}
 	c.settle()
 	c.stop()
+}
+
+// TestPopularChunksGoToPages: what is read again and again leaves the tail, but not beside writers, and is the same.
+func TestPopularChunksGoToPages(t *testing.T) {
+	r := newRig(t, 1)
+	r.budget, r.o.CacheBytes = 256<<20, 64<<20
+	r.topic(1, 1, DefaultConfig())
+	r.open()
+	c := &coldLog{rig: r, times: map[int64]int64{}, log: r.log(firstTP)}
+	write := func() { c.append(makeBatch(t, 1, 50_000, r.now.Wall, r.rng.Uint64())) }
+	for range 100 {
+		write()
+	}
+	r.settle()
+	s, end := homeOf(c.log), c.log.Marks().High
+	want := c.naive(0, end, 1<<20)
+	inMemory := func() bool {
+		extents, where := c.log.Locate(0, end, 1<<20, true, nil)
+		if where == InMemory && !bytes.Equal(c.take(s, Result{Extents: extents}), want) {
+			t.Fatal("other bytes")
+		}
+		return where == InMemory
+	}
+	for range 2 * popularReads {
+		if !inMemory() {
+			t.Fatal("it was given up beside a writer")
+		}
+		write()
+	}
+	r.settle()
+	r.now.Mono = r.now.Mono.Add(time.Second)
+	inMemory()
+	if r.turn(); inMemory() {
+		t.Fatal("it stays")
+	}
+	res := c.await(s, s.Read(c.log, 0, end, 1<<20, false))
+	if len(res.Extents) == 0 || res.Extents[0].Buf.Size() != 0 || !bytes.HasPrefix(want, c.take(s, res)) {
+		t.Fatalf("not from the page cache, or other bytes: %v", res.Code)
+	}
+	r.settle()
+	r.stop()
 }
 
 // TestColdReadFails: an error of the disk ends the readings that wait for those bytes,

@@ -30,6 +30,7 @@ type memory struct {
 	copied  uint64
 	spare   spare.Structs[chunk]
 	reserve []*arena.Buf
+	popular *Log // in this turn readers have come to its oldest chunk once too often
 }
 
 // take is a chunk without memory.
@@ -160,9 +161,11 @@ func (m *memory) evict() bool {
 // evictChunk gives up the oldest written chunk. False: there is none.
 func (m *memory) evictChunk() bool {
 	c := m.kept.First()
-	if c == nil {
-		return false
-	}
+	return c != nil && m.giveUp(c)
+}
+
+// giveUp frees a written chunk that is the oldest of its log. False: not yet.
+func (m *memory) giveUp(c *chunk) bool {
 	l := c.log
 	if c.abs+int64(c.n) > l.journal.Staged {
 		return false // the journal has yet to read it

@@ -86,6 +86,22 @@ func (rd *reader) usePages(g *seg, x *segReads, w *readcache.Want) bool {
 	return true
 }
 
+// handToPages gives up the oldest chunks of a log as far as they are popular: their next reader brings them into the
+// page cache. Beside writers he could not.
+func (s *Shard) handToPages() {
+	l := s.mem.popular
+	if s.mem.popular = nil; l == nil || l.left() || !s.rd.budget.Alone() {
+		return
+	}
+	for c := l.oldest(); c != nil && c.kept.In() && c.popular(); c = l.oldest() {
+		x, from, to := s.rd.of(c.seg), c.pos, c.pos+int64(c.n)
+		if x.direct || !s.mem.giveUp(c) {
+			return
+		}
+		x.cold.GivenElsewhere(from, to)
+	}
+}
+
 // fillWindow has a job fill one.
 func (rd *reader) fillWindow(f fill) {
 	p := rd.of(f.seg).pages

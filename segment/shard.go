@@ -128,6 +128,7 @@ func (s *Shard) Turn(now clock.Now, out *Effects) {
 		s.waitTurn()
 	}
 	s.rd.turn(now.Mono, s.writers(), out)
+	s.handToPages()
 	s.takeJobs(out)
 }
 

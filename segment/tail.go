@@ -36,11 +36,18 @@ type chunk struct {
 	orphan  bool  // out of the tail while its write is in flight
 	marks   []mark
 	kept    list.Elem[chunk] // in the shard's list of written chunks,
-	at      reuse.Mark       // since then
+	at      reuse.Mark       // since then,
+	given   int64            // and so many bytes readers have got of it
 }
 
 // full says that nothing more will be put into it.
 func (c *chunk) full() bool { return c.n == len(c.mem) || c.seg.sealed() }
+
+// popularReads is how often a chunk has been copied to readers when it pays to read it from the disk once more.
+const popularReads = 6
+
+// popular says that it had better be in the page cache, from where it is sent without a copy.
+func (c *chunk) popular() bool { return c.given >= popularReads*int64(c.n) }
 
 // ready is how far the chunk may be written: whole blocks, and all of it at the end
 // of a sealed segment.
@@ -211,6 +218,9 @@ func (l *Log) extents(from, to int64, dst []Extent) []Extent {
 		c.buf.Hold()
 		if c.kept.In() {
 			l.mem.reuse.Read(c.at, b-a)
+			if c.given += b - a; i == 0 && c.popular() {
+				l.mem.popular = l
+			}
 		}
 		dst = append(dst, Extent{Buf: c.buf, Mem: c.mem[a:b:b]})
 		from = c.abs + b

@@ -61,12 +61,23 @@ func (f *File) Given(from, to int64) {
 	}
 }
 
+// GivenElsewhere is Given for bytes that were never read from the file.
+func (f *File) GivenElsewhere(from, to int64) {
+	f.remember(int(to / pastPiece))
+	f.Given(from, to)
+}
+
+// remember makes room for the past of pieces up to that one.
+func (f *File) remember(piece int) {
+	for len(f.past) <= piece {
+		f.past = append(f.past, past{})
+	}
+}
+
 // added notes that bytes are read, and what it would have been worth to have them still.
 func (f *File) added(c *Cache, pos, size int64) {
 	i := int(pos / pastPiece)
-	for len(f.past) <= i {
-		f.past = append(f.past, past{})
-	}
+	f.remember(i)
 	p := &f.past[i]
 	if p.early {
 		c.lacked = min(c.lacked+size, c.pool.Budget()/share)
