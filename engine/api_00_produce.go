@@ -29,7 +29,7 @@ func (c *Core) produce(f *conn.Frame) {
 	t := c.produces.take(c.cores(), c.id)
 	t.parts = slices.Grow(t.parts, rq.Partitions) // at once: doubling leaves four times as much garbage
 	t.to, t.version, t.correlation = f.To, f.Version, f.Correlation
-	t.acks, t.timeout, t.host = rq.Acks, rq.TimeoutMillis, f.Session.Host
+	t.acks, t.timeout, t.host, t.pipelined = rq.Acks, rq.TimeoutMillis, f.Session.Host, f.Pipelined
 	t.txn = append(t.txn, rq.TransactionalID...)
 	if t.trace = nil; c.sampler != nil {
 		t.trace = c.trace(f)
@@ -287,6 +287,8 @@ func (c *Core) stage(part *partition, s *produceSub, p *producePart, v batch.Vie
 	p.base, _ = c.shard.AppendLeader(part.Log, v, part.epoch, c.now.Wall)
 	if part.Shared() {
 		c.replicas.Appended(&part.Replica)
+	} else if s.task.pipelined {
+		c.shard.Pipelined()
 	}
 	n := uint64(v.Count())
 	part.messagesIn += n

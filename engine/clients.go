@@ -121,6 +121,9 @@ func (c *Core) spread(n *conn.Newcomer) {
 // read on.
 func (c *Core) serve(cn *conn.Conn) {
 	for f := c.net.TakeFrame(cn); f != nil; f = c.net.TakeFrame(cn) {
+		if f.Key != protocol.Produce {
+			c.alert()
+		}
 		apis[f.Key].serve(c, f)
 	}
 	if c.net.Read(cn, c.produces.held() || c.transforms.full(c)) || cn.Expired() {

@@ -56,6 +56,8 @@ type Core struct {
 	audit   audit.Log
 	scratch scratch
 	short   bool // of memory, as the others know
+
+	alertUntil clock.Instant // see alert
 }
 
 // scratch is memory that hot handlers use again and again; nothing in it outlives a
@@ -151,7 +153,14 @@ func (c *Core) Step(in *Input, out *Output) {
 	c.stats.Turns++
 	c.stats.Ops += uint64(len(c.ops))
 	c.end(out, next)
+	out.Rest = c.now.Mono >= c.alertUntil && c.shard != nil && c.shard.Gathers()
 }
+
+// alertFor is how long a core answers at once after it has had other work than its own producers'.
+const alertFor = clock.Instant(50_000_000)
+
+// alert keeps the core from resting between commits (Output.Rest): others than producers would wait for nothing.
+func (c *Core) alert() { c.alertUntil = c.now.Mono + alertFor }
 
 // wakes is when the core has something to do that no completion tells.
 func (c *Core) wakes() clock.Instant {
@@ -185,6 +194,7 @@ func (c *Core) complete(d *netio.Completion) {
 	case tagShard:
 		c.shard.IODone(d.Tag.Slot(), d.Res)
 	case tagPeer:
+		c.alert()
 		c.peers.Complete(d)
 	case conn.TagAccept:
 		c.accepted(d)
@@ -220,7 +230,9 @@ func (c *Core) readMessages(marks []uint32) {
 			continue
 		}
 		for q.head.Load() != marks[i] {
-			c.take(q.take(), i)
+			if c.take(q.take(), i); i != c.id {
+				c.alert()
+			}
 		}
 	}
 }

@@ -62,7 +62,7 @@ func (d *driver) run(clk clock.Clock) {
 		if yield {
 			yielded = parked.Mono
 		}
-		in.Done = buf[:d.reap(buf, out.Next, yield)]
+		in.Done = buf[:d.reap(buf, &out, yield, clk)]
 		began = clk.Now()
 		if began.Mono-parked.Mono > yieldEach {
 			yielded = began.Mono // nobody looks after who sleeps
@@ -73,11 +73,16 @@ func (d *driver) run(clk clock.Clock) {
 }
 
 // reap ends a turn. Any Reap may take a wake-up, so a turn has to follow it before the core sleeps.
-func (d *driver) reap(buf []netio.Completion, until clock.Instant, yield bool) int {
-	if !yield {
-		return d.ring.Reap(buf, until)
+func (d *driver) reap(buf []netio.Completion, out *Output, yield bool, clk clock.Clock) int {
+	switch {
+	case yield:
+		defer runtime.Gosched() // the kernel works meanwhile
+	case !out.Rest:
+		return d.ring.Reap(buf, out.Next)
+	case len(out.Ops) == 0: // else those go first, and the next turn rests
+		left := unix.NsecToTimespec(int64(max(out.Next.Sub(clk.Now().Mono), 0)))
+		_ = unix.Nanosleep(&left, nil) // not in the ring, where each request would wake it
 	}
-	defer runtime.Gosched() // the kernel works meanwhile
 	return d.ring.Reap(buf, 0)
 }
 

@@ -26,9 +26,22 @@ func TestNoCoreSleepsOnAWakeUp(t *testing.T) {
 			ring, out := new(wokenRing), Output{Ops: make([]netio.Op, ops), Next: clock.Never}
 			d := &driver{core: new(Core), ring: ring}
 			d.submit(&out, nil)
-			if d.reap(nil, out.Next, yield); ring.slept {
+			if d.reap(nil, &out, yield, clock.System{}); ring.slept {
 				t.Errorf("%d ops, yield %v: the wake-up is lost", ops, yield)
 			}
 		}
 	}
+}
+
+// A rest holds up no operation, and ends when the core wants to come back.
+func TestRest(t *testing.T) {
+	d := &driver{core: new(Core), ring: new(wokenRing)}
+	d.reap(nil, &Output{Ops: make([]netio.Op, 1), Next: clock.Never, Rest: true}, false, clock.System{})
+	out := Output{Next: clock.Mono() + 1_000_000, Rest: true}
+	for range 100 { // a signal may end it early
+		if d.reap(nil, &out, false, clock.System{}); clock.Mono() >= out.Next {
+			return
+		}
+	}
+	t.Error("it does not sleep")
 }

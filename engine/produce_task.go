@@ -30,6 +30,7 @@ type produceTask struct {
 	subs        []produceSub  // by core
 	pending     int           // sub-requests that are not done
 	age         uint8         // see produceTable.pass
+	pipelined   bool          // as its frame
 	waits       bool          // one of the partitions is on its way to another core
 	trace       *sample.Trace // nil unless it is sampled; only its home looks into it
 	notBefore   clock.Instant // the latest of its sub-requests'

@@ -28,6 +28,7 @@ type Output struct {
 	Ops  []netio.Op
 	Jobs []Job
 	Next clock.Instant // when to come back without other cause
+	Rest bool          // and nothing that happens until then is in a hurry
 
 	// For Perform.
 	Calls   []Call

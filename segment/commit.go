@@ -25,6 +25,12 @@ func (s *Shard) commit(out *Effects) {
 	}
 }
 
+// Pipelined says that the last append is of a client that sends on without waiting for its answer.
+func (s *Shard) Pipelined() { s.j.Pipelined() }
+
+// Gathers says that appends are in no hurry until Next.
+func (s *Shard) Gathers() bool { return s.j.Gathers() }
+
 // committed follows the commit in flight.
 func (s *Shard) committed(p journal.Progress, err error) {
 	switch {

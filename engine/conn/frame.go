@@ -10,6 +10,9 @@ import (
 // minFrame is key, version and correlation id.
 const minFrame = 8
 
+// pipelinedFor is for how many requests a client counts as one that does not wait.
+const pipelinedFor = 16
+
 // Rule is how requests of an API are admitted.
 type Rule struct {
 	Served    bool
@@ -26,6 +29,8 @@ type Frame struct {
 	Body    []byte
 	To      Ref // where the response belongs
 	Session *Session
+
+	Pipelined bool // its client has lately sent requests without waiting for answers
 }
 
 // TakeFrame takes the next request of a connection that may be served now. When it gives nil,
@@ -119,6 +124,10 @@ func (s *Set) admit(cn *Conn, frame []byte) *Frame {
 		s.badFrame(cn, "a request before the client has said who it is", "api", f.Key.String())
 		return nil
 	}
+	if cn.pipelined = max(cn.pipelined-1, 0); cn.due.count() > 0 {
+		cn.pipelined = pipelinedFor
+	}
+	f.Pipelined = cn.pipelined > 0
 	f.Body, f.To = body, cn.reserve(f.Key, s.now)
 	s.promised++
 	if !rule.Overlaps {

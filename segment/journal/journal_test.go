@@ -306,9 +306,42 @@ func TestPace(t *testing.T) {
 		t.Errorf("behind a slow disk it waits until %d", at-began)
 	}
 	for range 100 {
-		p.took(time.Second)
+		p.began(1)
 	}
 	if at := p.next(began, 1); at != began {
 		t.Errorf("it waits for those who are gone until %d", at-began)
+	}
+}
+
+// TestPatience: clients that send on without waiting have fewer commits, unless their windows are full, or one who waits
+// is among them.
+func TestPatience(t *testing.T) {
+	const began, mean = clock.Instant(1_000_000), 100 * time.Microsecond
+	p := pace{mean: mean}
+	commit := func(pipelined, entries, waiting int) time.Duration {
+		p.waiting(waiting)
+		p.pipelined = pipelined
+		defer p.began(entries)
+		return p.next(began, entries).Sub(began)
+	}
+	for range paceSure {
+		if rest := commit(4, 4, 5); rest != patientTimes*mean {
+			t.Fatalf("with more to come it rests for %v", rest)
+		}
+	}
+	if p.timed != paceSure {
+		t.Error("the clock is not expected to begin the next")
+	}
+	if rest := commit(3, 4, 5); rest != 0 || p.timed != 0 {
+		t.Errorf("one who waits for his answer waits for %v", rest)
+	}
+	if rest := commit(5, 5, 5); rest != 0 || p.timed != 0 {
+		t.Errorf("full windows wait for %v", rest)
+	}
+	for range paceForget {
+		commit(1, 1, 1)
+	}
+	if rest := commit(1, 1, 2); rest != 0 {
+		t.Errorf("a trickle waits for %v", rest)
 	}
 }

@@ -8,36 +8,79 @@ import (
 
 // A commit costs the processors the same whatever it carries; on a virtual machine the host's, too, who
 // then lets all of it wait. So the disk rests for as long as it has worked, and the next commit grows. But
-// when nearly all who append wait already, it begins at once: nothing more would come.
+// when nearly all who append wait already, it begins at once: nothing more would come. Where many entries come, and
+// all from clients that do not wait for answers, the disk rests longer: that takes nothing from their rate.
 
 const (
 	// paceMost is how long after the begin of a commit the next one begins at the latest.
-	paceMost   = time.Millisecond
+	paceMost = time.Millisecond
+	// And so many times the mean of a commit, as a rule and when it is patient.
+	paceTimes, patientTimes = 2, 4
+
 	paceWeight = 8  // a commit moves the mean by 1/8 of the difference
 	paceForget = 32 // and takes 1/32 off the peak
 	// Nobody waits for the last 1/8 of the peak, nor for the last few of a small one, up to half of it.
 	paceRest, paceFew = 8, 4
+	// After paceSure patient commits in a row that began by the clock the next is expected to.
+	paceSure = 8
 )
 
 // pace says when a commit may begin.
 type pace struct {
 	mean time.Duration // of a commit
 	peak int           // most entries that waited at the same time, of late
+	owed int           // what is yet to be taken off the peak, in 1/paceForget
+
+	pipelined int // entries of the gathering commit
+	timed     int // patient commits in a row that began by the clock, up to paceSure
 }
 
 // waiting notes how many entries wait.
 func (p *pace) waiting(n int) { p.peak = max(p.peak, n) }
 
+// began notes a commit of so many entries.
+func (p *pace) began(entries int) {
+	patient := p.patient(entries)
+	if p.timed = min(p.timed+1, paceSure); !patient || p.enough(entries) {
+		p.timed = 0
+	}
+	if p.owed += p.peak; !patient {
+		p.owed = p.peak + paceForget - 1 // a small peak goes quickly: who is left may wait for each answer
+	}
+	p.peak, p.owed, p.pipelined = p.peak-p.owed/paceForget, p.owed%paceForget, 0
+	p.waiting(entries)
+}
+
 // took notes a commit that is over.
-func (p *pace) took(d time.Duration) {
-	p.mean += (d - p.mean) / paceWeight
-	p.peak -= (p.peak + paceForget - 1) / paceForget
+func (p *pace) took(d time.Duration) { p.mean += (d - p.mean) / paceWeight }
+
+func (p *pace) patient(entries int) bool { return p.pipelined >= entries && p.peak >= paceFew }
+
+// enough says that nearly all who append wait.
+func (p *pace) enough(entries int) bool {
+	missing := p.peak / paceRest
+	if !p.patient(entries) {
+		missing = max(missing, min(p.peak/2, paceFew))
+	}
+	return entries >= p.peak-missing
 }
 
 // next is when a commit of so many entries may begin, after one that began at last.
 func (p *pace) next(last clock.Instant, entries int) clock.Instant {
-	if entries >= p.peak-max(min(p.peak/2, paceFew), p.peak/paceRest) {
+	switch {
+	case p.enough(entries):
 		return last
+	case p.patient(entries):
+		return last.Add(min(patientTimes*p.mean, paceMost))
 	}
-	return last.Add(min(2*p.mean, paceMost))
+	return last.Add(min(paceTimes*p.mean, paceMost))
+}
+
+// Pipelined says that the last entry is of a client that sends on without waiting for its answer.
+func (j *Journal) Pipelined() { j.pace.pipelined++ }
+
+// Gathers says that the next commit is going to begin by the clock: what comes until then is in no hurry.
+func (j *Journal) Gathers() bool {
+	entries := int(j.gather.entries)
+	return j.pace.timed == paceSure && j.flying == nil && entries > 0 && j.pace.patient(entries) && j.now < j.begins()
 }
