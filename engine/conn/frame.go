@@ -155,10 +155,10 @@ func (s *Set) admit(cn *Conn, frame []byte) *Frame {
 
 // Malformed closes the connection of a request that has a good header only.
 func (s *Set) Malformed(f *Frame) {
-	if s.isWide(f.Key, len(f.Body)) {
-		s.wide.restUntil = max(s.wide.restUntil, s.now.Add(wasteRest))
-	}
 	if cn := s.Find(f.To); cn != nil {
+		if cn.gate == gateOpen && s.isWide(f.Key, len(f.Body)) { // others have not waited for their turn
+			s.wide.restUntil = s.now.Add(wasteRest)
+		}
 		s.badFrame(cn, "a request that cannot be read", "api", f.Key.String(), "version", f.Version,
 			"size", len(f.Body))
 	}

@@ -17,9 +17,10 @@ const (
 	wideFrame = 8 << 10
 	// wideBytes of them are begun in a turn, and the one that exceeds that.
 	wideBytes = 128 << 10
-	// After a turn that took longTurn with them, they rest for restTimes its length.
+	// After a turn that took longTurn with them, they rest for restTimes its length, but restMost at most.
 	longTurn  = 10 * time.Millisecond
 	restTimes = 3
+	restMost  = time.Second
 	// wasteRest follows one that cannot be read.
 	wasteRest = 100 * time.Millisecond
 	// parkedMax is how many bytes of them wait in memory before others are left in their sockets.
@@ -68,9 +69,10 @@ func (w *wideFrames) open(now clock.Instant) bool { return w.begun < wideBytes &
 // handed begins a turn; the last one has ended at that time.
 func (w *wideFrames) handed(s *Set, at clock.Instant) {
 	if took := at.Sub(w.turn); w.turn != 0 && took >= longTurn {
-		w.restUntil = max(w.restUntil, at).Add(restTimes * took)
+		w.restUntil = max(w.restUntil, at.Add(min(restTimes*took, restMost)))
 	}
-	if w.turn, w.begun = 0, 0; s.copied >= wideFrame { // an answer can be as much work as its request
+	// An answer can be as much work as its request. But no rest is made longer: it might never end.
+	if w.turn, w.begun = 0, 0; s.copied >= wideFrame && w.open(s.now) {
 		w.turn = s.now
 	}
 }

@@ -68,3 +68,22 @@ func TestWideRequestsWaitInTheirSockets(t *testing.T) {
 		t.Fatalf("%d were served", len(w.asked))
 	}
 }
+
+// A core whose turns are all long, for whatever reason, still comes to wide requests.
+func TestRestsEnd(t *testing.T) {
+	w := newWorld(t, 1<<30)
+	for fd := range int32(3) {
+		w.connect(fd)
+	}
+	for _, k := range w.order {
+		k.in = request(protocol.Metadata, 0, "c", wideBytes)
+	}
+	for turns := 0; len(w.asked) < 3; turns++ {
+		if turns > 100 {
+			t.Fatalf("%d were served", len(w.asked))
+		}
+		w.turn(1 << 30)
+		w.now = w.now.Add(2 * longTurn)
+		w.handed = w.now
+	}
+}
