@@ -260,6 +260,7 @@ func (r *rig) take(fd int32, n int) {
 		return
 	}
 	before := len(e.got)
+	e.got = append(e.got, e.send.Mem[:min(len(e.send.Mem), n)]...)
 	for _, v := range e.send.Vec {
 		e.got = append(e.got, unsafeBytes(v)[:min(int(v.Len), n-(len(e.got)-before))]...)
 	}

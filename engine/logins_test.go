@@ -15,6 +15,7 @@ import (
 	"millrace/engine/conn"
 	"millrace/engine/sasl"
 	"millrace/engine/sasl/scram"
+	"millrace/internal/tlsio/fake"
 	"millrace/protocol"
 	"millrace/raftmeta"
 	"millrace/raftmeta/configdef"
@@ -364,4 +365,25 @@ func FuzzLogin(f *testing.F) {
 		}
 		delete(r.ends, fd)
 	})
+}
+
+// The passwords of a network that has wasted handshakes are checked one after the other, but all of them.
+func TestGuessesAreSlowedDown(t *testing.T) {
+	r := newSASLRig(t)
+	for range 20 {
+		r.nextFd++
+		n := &conn.Newcomer{Fd: r.nextFd, Host: "10.0.0.1", Unknown: true, TLS: &fake.Acceptor{}}
+		r.ends[n.Fd] = &end{}
+		r.cores[0].inbox.Post(func(c *Core) { c.changed.conns++; c.net.Adopt(n) })
+		r.run()
+		r.write(n.Fd, fake.NewClient(1, "").Hello())
+		r.ends[n.Fd].shut = true
+		r.write(n.Fd, nil)
+	}
+	for i, want := range []time.Duration{0, 50 * time.Millisecond, 50 * time.Millisecond} {
+		if resp, took := r.login(r.guest("10.0.0.1"), sasl.Plain, asAlice); resp.ErrorCode != 0 || took != want {
+			t.Errorf("login %d: %+v after %v", i, resp, took)
+		}
+		r.alice(r.guest("10.0.0.2"))
+	}
 }

@@ -58,7 +58,7 @@ func (s *Set) readHandshake(cn *Conn) {
 		waiting := &s.handshakes.fresh
 		if cn.guest.shaken {
 			waiting = &s.handshakes.begun
-		} else if s.guests.standings.suspect(cn.guest.from.name, s.now) {
+		} else if s.Suspect(cn) {
 			waiting = &s.handshakes.suspect
 		}
 		h.state = handshakeQueued

@@ -49,3 +49,8 @@ func (all standings) suspect(network string, now clock.Instant) bool {
 	s := all[network]
 	return s.paidAt > now.Add(suspectDebt) && s.trustedUntil <= now
 }
+
+// Suspect says that a connection is a guest from a network whose guests take work and leave.
+func (s *Set) Suspect(cn *Conn) bool {
+	return cn.guest.In() && s.guests.standings.suspect(cn.guest.from.name, s.now)
+}

@@ -23,6 +23,9 @@ const (
 	debtSlots = 4096
 	// checksMax of a core are with the helpers at a time: TLS handshakes queue there too.
 	checksMax = 2
+	// The checks of suspects begin suspectGap apart, or closer, so that the last waits suspectWait at most.
+	suspectGap  = 25 * time.Millisecond
+	suspectWait = 5 * time.Second
 )
 
 // backoff remembers recent failures.
@@ -114,7 +117,11 @@ func (s *Server) check(l *login, run func() any, then func(v any)) {
 	}
 	now := s.core.Now().Mono
 	address, user := s.failures.debts(l, now)
-	s.waiting.Push(now.Add(address+user/8), l.to, nil)
+	queue := &s.waiting
+	if s.net.Suspect(l.cn) {
+		queue = &s.suspects
+	}
+	queue.Push(now.Add(address+user/8), l.to, nil)
 	s.startChecks()
 }
 
@@ -122,6 +129,17 @@ func (s *Server) startChecks() {
 	for s.running < checksMax && s.waiting.Len() > 0 {
 		if l := s.find(s.waiting.Pop()); l != nil {
 			l.later()
+		}
+	}
+	for s.running < checksMax && s.suspects.Len() > 0 && !s.resting {
+		gap := min(suspectGap, suspectWait/time.Duration(s.suspects.Len()))
+		if l := s.find(s.suspects.Pop()); l != nil {
+			l.later()
+			s.resting = true
+			s.core.After(s.core.Now().Mono.Add(gap), func() {
+				s.resting = false
+				s.startChecks()
+			})
 		}
 	}
 }

@@ -38,7 +38,9 @@ type Server struct {
 	users     *scram.Users
 	failures  backoff
 	waiting   heap.Heap[conn.Ref] // for a helper
+	suspects  heap.Heap[conn.Ref] // the same, of those that conn.Set.Suspect names
 	running   int
+	resting   bool // no suspect's check begins
 }
 
 // New makes a server for listeners by index, nil where one has no SASL. chance must be its alone.
