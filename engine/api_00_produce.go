@@ -39,7 +39,7 @@ func (c *Core) produce(f *conn.Frame) {
 		refuse = protocol.InvalidRequiredAcks
 	}
 	internal := f.Session.ClientID == "__admin_client"
-	view, remote := c.authz.View(f.To, f.Session), false
+	view, remote := c.authz.ViewOf(f, c.topics.image), false
 	for rq.NextTopic() {
 		remote = c.planTopic(t, rq, view, refuse, internal) || remote
 	}

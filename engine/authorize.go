@@ -30,7 +30,7 @@ type fetchClient struct {
 }
 
 func (c *Core) fetchClientOf(f *conn.Frame, rq *hot.FetchRequest) fetchClient {
-	by := fetchClient{client: f.Session, view: c.authz.View(f.To, f.Session)}
+	by := fetchClient{client: f.Session, view: c.authz.ViewOf(f, c.topics.image)}
 	if by.view != nil && rq.ReplicaID >= 0 {
 		by.impostor, rq.ReplicaID = true, -1 // its session must not evict those of others
 		by.view.Denied(protocol.Fetch, acl.ClusterAction, acl.Cluster, acl.ClusterName)

@@ -38,7 +38,7 @@ type View struct {
 	session *conn.Session
 	audit   *audit.Log
 
-	topics [16]memo // by a byte of the id
+	topics [16]topicMemo // by a byte of the id
 	txn    memo
 	writes *bool // to any topic
 }
@@ -47,6 +47,25 @@ type View struct {
 type memo struct {
 	name string
 	ops  acl.Operations
+}
+
+// topicMemo is memo for a topic: an id has one name for ever, and is quicker to compare.
+type topicMemo struct {
+	id  protocol.TopicID
+	ops acl.Operations
+}
+
+// ViewOf is View for a request that has just come, under the image of the turn.
+//
+//hot:noalloc
+func (a *Authorizer) ViewOf(f *conn.Frame, image *raftmeta.Image) *View {
+	if !a.On {
+		return nil
+	}
+	if v, _ := f.Conn.View.(*View); v != nil && v.session == f.Session && v.set == image.ACLs() {
+		return v
+	}
+	return a.view(f.Conn, f.Session)
 }
 
 // View is that of a session now, kept with the connection of a request while that is there.
@@ -130,8 +149,8 @@ func (v *View) Lacks(api protocol.Key, op acl.Operation, t acl.ResourceType, nam
 //hot:noalloc
 func (v *View) LacksTopic(api protocol.Key, op acl.Operation, t *raftmeta.Topic) bool {
 	m := &v.topics[int(t.ID[len(t.ID)-1])%len(v.topics)]
-	if m.name != t.Name {
-		*m = memo{t.Name, v.rights.On(acl.Topic, t.Name)}
+	if m.id != t.ID {
+		*m = topicMemo{t.ID, v.rights.On(acl.Topic, t.Name)}
 	}
 	return !m.ops.Has(op) && v.Lacks(api, op, acl.Topic, t.Name)
 }

@@ -28,6 +28,7 @@ type Frame struct {
 	hot.Header
 	Body    []byte
 	To      Ref // where the response belongs
+	Conn    *Conn
 	Session *Session
 
 	Pipelined bool // its client has lately sent requests without waiting for answers
@@ -128,7 +129,7 @@ func (s *Set) admit(cn *Conn, frame []byte) *Frame {
 		cn.pipelined = pipelinedFor
 	}
 	f.Pipelined = cn.pipelined > 0
-	f.Body, f.To = body, cn.reserve(f.Key, s.now)
+	f.Body, f.Conn, f.To = body, cn, cn.reserve(f.Key, s.now)
 	s.promised++
 	if !rule.Overlaps {
 		cn.due.exclusive++

@@ -121,7 +121,7 @@ func (s *Set) takeGated(cn *Conn) *Frame {
 	if b = b[4 : 4+size : 4+size]; cn.gate != GateRaw {
 		return s.admit(cn, b)
 	}
-	s.frame = Frame{Body: b, To: cn.reserve(protocol.SaslAuthenticate, s.now), Session: cn.session}
+	s.frame = Frame{Body: b, Conn: cn, To: cn.reserve(protocol.SaslAuthenticate, s.now), Session: cn.session}
 	s.frame.Key = protocol.SaslAuthenticate
 	s.promised++
 	cn.due.exclusive++

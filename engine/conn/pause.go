@@ -70,7 +70,7 @@ func (s *Set) Unpause(to Ref, why Pause) {
 func (s *Set) mustWait(cn *Conn, b []byte) Pause {
 	size, key := int64(binary.BigEndian.Uint32(b)), keyOf(b)
 	switch {
-	case s.quotas.On() && key == protocol.Produce && s.queues(cn):
+	case s.quotas.On() && !cn.throttle.queued && key == protocol.Produce && s.queues(cn):
 		return PauseBudget
 	case cn.due.all() >= maxInFlight:
 		return PauseMany // until the client has taken some

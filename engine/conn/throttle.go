@@ -62,9 +62,12 @@ func (s *Set) account(cn *Conn, ses *Session) *quota.Account {
 //
 //hot:noalloc
 func (s *Set) meter(cn *Conn, f *Frame, bytes int) {
-	account := s.account(cn, f.Session)
-	if wait := s.quotas.Work(account, bytes); f.Key != protocol.Produce {
-		s.mute(cn, quota.Time, wait)
+	account := &cn.throttle.account
+	if cn.throttle.of != f.Session || !s.quotas.Current(account) { // as account does, without a call
+		s.account(cn, f.Session)
+	}
+	if s.quotas.Work(account, bytes); f.Key != protocol.Produce {
+		s.mute(cn, quota.Time, s.quotas.Wait(account, quota.Time))
 		return
 	}
 	s.mute(cn, quota.Produce, s.quotas.Take(account, quota.Produce, bytes))
@@ -90,9 +93,6 @@ const advanceMax = clock.Instant(10 * time.Second)
 // queues has the first Produce of a connection wait when its bucket is deep in debt: else a client would escape
 // its quota by connecting anew for each request.
 func (s *Set) queues(cn *Conn) bool {
-	if cn.throttle.queued {
-		return false
-	}
 	cn.throttle.queued = true
 	s.mute(cn, quota.Produce, s.quotas.Wait(s.account(cn, cn.session), quota.Produce)-advanceMax)
 	return cn.paused&PauseBudget != 0

@@ -75,21 +75,27 @@ func (m *Meters) Take(a *Account, kind Kind, units int) clock.Instant {
 	return m.wait(x)
 }
 
-// Work gives what is done with so many bytes its share of the turn's time, and is Wait for that of earlier turns.
+// Work gives what is done with so many bytes its share of the turn's time.
 //
 //hot:noalloc
-func (m *Meters) Work(a *Account, bytes int) clock.Instant {
-	weight := int64(1 + bytes/weightBytes)
+func (m *Meters) Work(a *Account, bytes int) {
+	weight := int64(1 + uint(bytes)/weightBytes)
 	m.weight += weight
-	x := m.of(a, Time)
-	if x == nil {
-		return 0
+	if x := a.meters[Time]; x != nil && x.weight != 0 {
+		x.weight += weight
+	} else if x != nil {
+		m.time(a, weight)
 	}
-	if x.weight == 0 {
-		m.timed = append(m.timed, x)
+}
+
+// time is Work for the first time in a turn.
+func (m *Meters) time(a *Account, weight int64) {
+	if x := m.of(a, Time); x != nil {
+		if x.weight == 0 {
+			m.timed = append(m.timed, x)
+		}
+		x.weight += weight
 	}
-	x.weight += weight
-	return m.wait(x)
 }
 
 // slice is how much of its rate a fetch gets when nothing is saved up: many readers of a bucket take short turns.
