@@ -208,7 +208,7 @@ func (c *Core) refused(part *partition, records []byte, code protocol.Code) {
 	switch code {
 	case protocol.KafkaStorageError:
 		c.replicas.Full(&part.Replica)
-	case protocol.NotEnoughReplicas, protocol.NotLeaderOrFollower:
+	case protocol.NotEnoughReplicas, protocol.NotLeaderOrFollower, protocol.RequestTimedOut:
 	default:
 		return
 	}

@@ -122,6 +122,34 @@ func TestBombsAreTurnedAway(t *testing.T) {
 	}
 }
 
+// A first batch that is turned away comes again: the next one of its producer must not get in before it.
+func TestTurnedAwayIsNotOvertaken(t *testing.T) {
+	r := newRig(t, 1)
+	r.create("t", 1, raftmeta.Config{Name: "cleanup.policy", Value: "compact"})
+	request := func(o batch.Options, key []byte, size int) kmsg.Request {
+		var b batch.Builder
+		b.Reset(o)
+		b.Add(1_700_000_000_000, key, make([]byte, size), nil)
+		v, _ := b.Finish()
+		return produceRequest("t", 0, v)
+	}
+	fd, key, large := r.connect(0), []byte("key"), 2*batch.UsualInflated
+	first := batch.Options{Codec: batch.Zstd, Idempotent: true, ProducerID: 7}
+	second := first
+	second.BaseSequence = 1
+	all := []kmsg.Request{request(batch.Options{Codec: batch.Zstd}, nil, large), request(first, key, large),
+		request(second, key, 10)}
+	r.write(fd, pipeline(all...))
+	r.now.Mono = r.now.Mono.Add(heldMax)
+	r.run()
+	for i, want := range []protocol.Code{protocol.InvalidRecord, protocol.RequestTimedOut,
+		protocol.OutOfOrderSequenceNumber} {
+		if p := produced(t, r.answer(fd, all[i])); protocol.Code(p.ErrorCode) != want {
+			t.Errorf("batch %d: %v, want %v", i, protocol.Code(p.ErrorCode), want)
+		}
+	}
+}
+
 // A helper works on a large batch in the receive buffer, which the connection meanwhile needs for the next one.
 func TestLargeBatchesOutliveTheirReceives(t *testing.T) {
 	r := newRig(t, 1)

@@ -129,6 +129,9 @@ func (t *transformPool) turnsAway(c *Core, j *transformJob) bool {
 	if c.now.Mono >= t.restUntil || t.suspects[j.network()] <= c.now.Mono {
 		return false
 	}
+	if !j.part.gone {
+		c.refused(j.part, j.view, protocol.RequestTimedOut)
+	}
 	t.holdAnswer(c, j)
 	t.finish(c, j, transformed{code: protocol.RequestTimedOut,
 		message: "Batches from this address have inflated to megabytes and were invalid; try again"})

@@ -87,7 +87,7 @@ func (rd *reader) usePages(g *seg, x *segReads, w *readcache.Want) bool {
 }
 
 // handToPages gives up the oldest chunks of a log as far as they are popular: their next reader brings them into the
-// page cache. Beside writers he could not.
+// page cache. Beside writers none does.
 func (s *Shard) handToPages() {
 	l := s.mem.popular
 	if s.mem.popular = nil; l == nil || l.left() || !s.rd.budget.Alone() {
