@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/internal/clock"
+	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/raftmeta"
 )
@@ -239,7 +240,7 @@ func (r *rig) failReads() {
 func TestFetchFromFailingDisk(t *testing.T) {
 	r, fd, _ := coldRig(t, 1)
 	r.unread = true
-	r.fs.SetPages(false) // all reads are the ring's
+	r.fs.SetPages(vfs.NoPages) // all reads are the ring's
 	for _, version := range []int16{12, 5} {
 		req := fetchRequest("t", 0, 0, fetcherWait)
 		req.Version = version

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/protocol/batch"
 )
@@ -26,6 +27,7 @@ func newColdLog(t testing.TB, seed uint64, most int) *coldLog {
 	r.o.CacheBytes = 1
 	r.o.JournalFile, r.o.JournalMax = 512<<10, 4<<20
 	r.fs.SetDirect(seed%4 != 0)
+	r.fs.SetPages(vfs.PageCache(seed / 4 % 3))
 	cfg := DefaultConfig()
 	cfg.SegmentBytes = int64(100_000 + r.rng.IntN(1_500_000))
 	cfg.IndexInterval = int64(r.rng.IntN(10_000))
@@ -166,6 +168,36 @@ func TestColdReadsAreShared(t *testing.T) {
 	}
 	c.settle()
 	c.stop()
+}
+
+// TestDearPagesAreRecycled: a second pass finds all in the page cache, but where that is dear to grow.
+func TestDearPagesAreRecycled(t *testing.T) {
+	for _, kind := range []vfs.PageCache{vfs.UsualPages, vfs.DearPages} {
+		c := newColdLog(t, 12, 30_000)
+		c.fs.SetPages(kind)
+		c.now.Mono = c.now.Mono.Add(time.Second) // nobody writes
+		s, end := homeOf(c.log), c.log.Marks().End
+		pass := func(to int64) (read uint64) {
+			read = s.Stats().ColdBytes
+			for at := int64(0); at < to; {
+				got := c.take(s, c.await(s, s.Read(c.log, at, end, 30_000, false)))
+				if !bytes.HasPrefix(c.naive(at, end, 30_000), got) || len(got) == 0 {
+					t.Fatalf("at %d: %d other bytes", at, len(got))
+				}
+				for len(got) > 0 {
+					v, rest, _ := batch.Next(got)
+					at, got = v.NextOffset(), rest
+				}
+			}
+			return s.Stats().ColdBytes - read
+		}
+		first, second := pass(end/4), pass(end/4)
+		if again := second > first/3; again != (kind == vfs.DearPages) {
+			t.Errorf("page cache of kind %d: %d bytes from the disk, then %d", kind, first, second)
+		}
+		c.settle()
+		c.stop()
+	}
 }
 
 // TestPopularChunksGoToPages: what is read again and again leaves the tail, but not beside writers, and is the same.

@@ -50,9 +50,12 @@ type reader struct {
 	fills  queue.Queue[fill] // that wait for a read
 	closed []fill            // that wait for their file to be opened
 	flying int               // reads
-	paging pageCost
-	window int64               // bytes of one into the page cache
-	mapped list.List[segReads] // whose pages are open, least recently read first
+
+	price     readcache.Price
+	window    int64               // bytes of one into the page cache
+	spent     queue.Queue[place]  // windows whose first reader has left lately
+	mapped    list.List[segReads] // whose pages are open, least recently read first
+	pageFiles int                 // of those
 }
 
 // readStats are in Stats.
@@ -379,7 +382,7 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 			wish = g.size
 		}
 		buf = rd.readMore(g, readcache.Want{
-			Pos: h.missing, Need: h.need, Wish: wish, Limit: rd.scanner.tail, Begun: h.missing > unit,
+			Pos: h.missing, Need: h.need, Wish: wish, Limit: rd.scanner.tail, Begun: len(pins) > 0,
 		})
 		if buf == nil {
 			readcache.Unpin(pins)

@@ -20,45 +20,20 @@ type filePages struct {
 	done  func() // one user less
 }
 
-// pageCost is what windows have cost lately.
-type pageCost struct {
-	time  time.Duration // of processors
-	bytes int64
-
-	refused int // windows that were too dear
-	files   int // whose pages are open
-}
-
 const (
-	// pagesSave is what is saved when a MiB is sent from the page cache, and not read by O_DIRECT, checked and
-	// copied. To bring it there takes 10 to 80 µs in huge pages, 300 µs in small ones, and up to 1 ms where a
-	// hypervisor gives memory lazily and the pages are new.
-	pagesSave = 250 * time.Microsecond
-	// tryPages: of so many windows that are too dear one is filled all the same, for the cost may change.
-	tryPages = 256
 	// mappedShare: a quarter as many files may be mapped as may be open.
 	mappedShare = 4
-	// costOf is over how many bytes cost is measured.
-	costOf = 256 << 20
 	// mostLost is how often in a row the kernel may take a window back before its file is read by
 	// O_DIRECT: memory is too short for more.
 	mostLost = 3
+	// spentWindows stay in any case: sockets may still have their pages, and other readers may be close behind.
+	spentWindows = 16
 )
 
-func (c *pageCost) add(t time.Duration, n int64) {
-	if c.time, c.bytes = c.time+t, c.bytes+n; c.bytes > costOf {
-		c.time, c.bytes = c.time/2, c.bytes/2
-	}
-}
-
-// pays says whether to fill a window is worth it. What is read a second time is read by many, as a rule:
-// to wait for more evidence would add to the price, and not spare it.
-func (c *pageCost) pays(again bool) bool {
-	if again || c.bytes < 8*vfs.PageWindow || c.time <= pagesSave*time.Duration(c.bytes>>20) {
-		return true
-	}
-	c.refused++
-	return c.refused%tryPages == 0
+// place is a position in a segment.
+type place struct {
+	seg *seg
+	pos int64
 }
 
 // usePages decides whether a reader finds what is wanted in a file's pages, and how far they go. If not, it is
@@ -69,7 +44,7 @@ func (rd *reader) usePages(g *seg, x *segReads, w *readcache.Want) bool {
 	if !g.finished() {
 		limit = w.Limit - w.Limit%rd.window
 	}
-	if x.direct || g.preparing || w.Pos >= limit || !rd.budget.Alone() || !rd.paging.pays(x.cold.WasRead(w.Pos)) {
+	if x.direct || g.preparing || w.Pos >= limit || !rd.budget.Alone() || !rd.price.Pays(x.cold.WasRead(w.Pos)) {
 		return false
 	}
 	w.Limit = limit
@@ -110,10 +85,26 @@ func (rd *reader) fillWindow(f fill) {
 	rd.flying++
 	rd.budget.Sent(int(n))
 	rd.stats.ColdReads++
+	spent, drop := rd.recycle()
 	rd.job(jobFill, f, func() any {
+		drop() // on this thread, which then finds those pages first
 		mem, cost, err := p.Fill(off, n)
-		return filledWindow{p, mem, cost, err}
+		return filledWindow{p, mem, cost, err, spent}
 	})
+}
+
+// recycle hides the window that was read longest ago, if new pages are too dear: drop gives its own to the kernel.
+func (rd *reader) recycle() (spent fill, drop func()) {
+	for rd.spent.Len() > spentWindows && !rd.price.Grows() {
+		at := rd.spent.Pop()
+		if x := rd.segs[at.seg]; x != nil {
+			if buf, mem := x.cold.Retire(at.pos); buf != nil {
+				p := x.pages
+				return fill{at.seg, buf}, func() { p.Drop(mem) }
+			}
+		}
+	}
+	return fill{}, func() {}
 }
 
 // filledWindow is what that job answers.
@@ -122,10 +113,14 @@ type filledWindow struct {
 	mem   []byte
 	cost  time.Duration
 	err   error
+	spent fill // whose pages it took
 }
 
 func (rd *reader) windowFilled(f fill, w filledWindow) {
 	rd.flying--
+	if old := w.spent; old.buf != nil && rd.cache.Wants(old.buf) {
+		rd.giveUp(old.seg, old.buf)
+	}
 	switch {
 	case !rd.cache.Wants(f.buf):
 		w.pages.done()
@@ -133,7 +128,7 @@ func (rd *reader) windowFilled(f fill, w filledWindow) {
 		w.pages.done()
 		rd.readDirect(f.seg, f.buf)
 	default:
-		rd.paging.add(w.cost, int64(len(w.mem)))
+		rd.price.Filled(w.cost, int64(len(w.mem)))
 		rd.stats.ColdBytes += uint64(len(w.mem))
 		f.buf.Mapped(rd.pool.Borrow(w.mem, w.pages.done))
 		rd.wake(f.seg, f.buf, protocol.None)
@@ -173,17 +168,26 @@ func (rd *reader) passed(g *seg, from, to int64) {
 	if x.pages == nil {
 		return
 	}
-	if buf := x.cold.At(from); buf != nil {
-		if mem, first := buf.Passed(to); first {
+	rd.price.Served(to - from)
+	for buf := x.cold.At(from); buf != nil && buf.End() <= to; buf = x.cold.At(buf.End()) {
+		if mem, first := buf.Passed(); first {
 			p := x.pages
 			rd.call(jobClose, nil, func() any { p.Cold(mem); return nil })
+			if rd.spent.Push(place{g, buf.End() - 1}); rd.spent.Len() > 2*spentWindows {
+				rd.spent.Pop()
+			}
 		}
 	}
 }
 
-// readDirect ends the use of pages for a segment. Who waits for the window looks where to go on.
+// readDirect ends the use of pages for a segment.
 func (rd *reader) readDirect(g *seg, buf *readcache.Buf) {
 	rd.of(g).direct = true
+	rd.giveUp(g, buf)
+}
+
+// giveUp ends a window that has no bytes. Who waits for it looks where to go on.
+func (rd *reader) giveUp(g *seg, buf *readcache.Buf) {
 	rd.cache.Fail(buf)
 	rd.wake(g, buf, protocol.None)
 }
@@ -214,7 +218,7 @@ func (rd *reader) leavePages(p *filePages) {
 // mayMap makes room for the pages of one more file: each takes a descriptor. False: all are being read.
 func (rd *reader) mayMap() bool {
 	most := max(rd.files.most/mappedShare, 1)
-	for x := rd.mapped.First(); x != nil && rd.paging.files >= most; {
+	for x := rd.mapped.First(); x != nil && rd.pageFiles >= most; {
 		next := x.mapped.Next()
 		if len(x.waiting) == 0 && !x.cold.Busy() {
 			rd.cache.Drop(&x.cold)
@@ -222,10 +226,10 @@ func (rd *reader) mayMap() bool {
 		}
 		x = next
 	}
-	if rd.paging.files >= most {
+	if rd.pageFiles >= most {
 		return false
 	}
-	rd.paging.files++
+	rd.pageFiles++
 	return true
 }
 
@@ -233,7 +237,7 @@ func (rd *reader) mayMap() bool {
 func (rd *reader) endPages(x *segReads) {
 	if p := x.pages; p != nil {
 		rd.mapped.Remove(&x.mapped)
-		rd.paging.files--
+		rd.pageFiles--
 		x.pages, p.over = nil, true
 		p.users++
 		p.done()

@@ -155,7 +155,7 @@ func newBrokerRun(o Broker) *brokerRun {
 	b.direct = b.rng.IntN(8) > 0
 	w.Disk.SetDirect(b.direct)
 	w.Disk.SetDsync(b.rng.IntN(3) > 0)
-	w.Disk.SetPages(b.rng.IntN(4) > 0)
+	w.Disk.SetPages(vfs.PageCache(b.rng.IntN(3)))
 	w.Disk.SetLying(o.LieAboutSync)
 	if b.rng.IntN(4) == 0 {
 		b.also = []string{"/also", "/more"}[:1+b.rng.IntN(2)]

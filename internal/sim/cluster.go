@@ -180,7 +180,7 @@ func (c *clusterRun) create(name string, partitions int, configs ...string) {
 func (n *node) replaceDisk() {
 	n.w.Disk, n.self = vfs.NewMem(n.run.rng.Uint64()), raftmeta.Identity{}
 	n.w.Disk.SetDirect(true)
-	n.w.Disk.SetPages(false) // what a cut does to pages on their way to a follower, that one's checksums find
+	n.w.Disk.SetPages(vfs.NoPages) // what a cut does to pages on their way, a follower's checksums find
 	binary.BigEndian.PutUint64(n.self.Directory[:], n.run.rng.Uint64()|1)
 }
 

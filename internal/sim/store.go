@@ -137,7 +137,7 @@ func newStore(o Storage) *store {
 	s.direct = s.rng.IntN(8) > 0
 	w.Disk.SetDirect(s.direct)
 	w.Disk.SetDsync(s.rng.IntN(3) > 0)
-	w.Disk.SetPages(s.rng.IntN(4) > 0)
+	w.Disk.SetPages(vfs.PageCache(s.rng.IntN(3)))
 	w.Disk.SetLying(o.LieAboutSync)
 	s.journal = int64(64<<10) << s.rng.IntN(4)
 	s.memory = int64(8<<20) << s.rng.IntN(3)

@@ -26,7 +26,7 @@ type Mem struct {
 	used     int64 // blocks in use × blockSize
 	noDirect bool
 	noDsync  bool
-	noPages  bool
+	pages    PageCache
 	mapped   []*memPages // files whose pages are in use
 	calls    int64       // made so far
 	lastCall int64       // the power fails at this call; 0: it does not

@@ -15,7 +15,7 @@ func (m *Mem) Clone(seed uint64) *Mem {
 	k := NewMem(seed)
 	k.rng = rand.New(rand.NewPCG(seed, 0x636c6f6e65))
 	k.capacity, k.disks = m.capacity, m.disks
-	k.noDirect, k.noDsync, k.noPages = m.noDirect, m.noDsync, m.noPages
+	k.noDirect, k.noDsync, k.pages = m.noDirect, m.noDsync, m.pages
 	k.root = c.node(m.root)
 	for _, ch := range m.pending {
 		var of []entry

@@ -24,11 +24,21 @@ type memWindow struct {
 	here bool
 }
 
-// SetPages says whether the page cache can be used in place (it can at first).
-func (m *Mem) SetPages(on bool) {
+// PageCache is what kind of page cache a Mem has.
+type PageCache uint8
+
+// Kinds of page caches.
+const (
+	UsualPages PageCache = iota
+	DearPages            // a fill is much work, as where a hypervisor gives memory lazily
+	NoPages              // it cannot be used in place
+)
+
+// SetPages changes the kind of the page cache.
+func (m *Mem) SetPages(kind PageCache) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.noPages = !on
+	m.pages = kind
 }
 
 // reclaimed: of so many looks at a window one finds that it is gone.
@@ -54,13 +64,17 @@ func (p *memPages) Fill(off, n int64) ([]byte, time.Duration, error) {
 		p.changes = p.n.changes
 		p.m.mapped = append(p.m.mapped, p)
 	}
-	if p.m.noPages || p.touched() || off+n > p.n.size {
+	if p.m.pages == NoPages || p.touched() || off+n > p.n.size {
 		return nil, 0, ErrNoPages
 	}
 	w := p.window(off, n)
 	p.n.read(w.mem, off)
 	w.here = true
-	return w.mem, time.Duration(p.m.rng.Int64N(2*n + 1)), nil // on either side of what O_DIRECT takes
+	cost := time.Duration(p.m.rng.Int64N(n/2 + 1)) // on either side of what O_DIRECT takes
+	if p.m.pages == DearPages {
+		cost += 20 * time.Millisecond
+	}
+	return w.mem, cost, nil
 }
 
 func (p *memPages) touched() bool { return p.still && p.n.changes != p.changes }
@@ -97,13 +111,22 @@ func (p *memPages) Here(mem []byte) bool {
 // Cold is part of Pages: chance takes what it likes.
 func (p *memPages) Cold([]byte) {}
 
+// Drop leaves rubbish to who goes on using the memory.
+func (p *memPages) Drop(mem []byte) {
+	p.m.mu.Lock()
+	defer p.m.mu.Unlock()
+	spoil(mem)
+}
+
+func spoil(mem []byte) { copy(mem, bytes.Repeat([]byte{0xDB}, len(mem))) }
+
 // Close leaves rubbish to who kept a pointer too long.
 func (p *memPages) Close() error {
 	p.m.mu.Lock()
 	defer p.m.mu.Unlock()
 	p.m.mapped = slices.DeleteFunc(p.m.mapped, func(q *memPages) bool { return q == p })
 	for _, w := range p.windows {
-		copy(w.mem, bytes.Repeat([]byte{0xDB}, len(w.mem)))
+		spoil(w.mem)
 	}
 	p.windows = nil
 	return nil

@@ -179,6 +179,13 @@ func (p *osPages) Here(mem []byte) bool {
 // Cold leaves the pages mapped, at the end where the kernel takes some when it needs memory.
 func (p *osPages) Cold(mem []byte) { _ = unix.Madvise(mem, unix.MADV_COLD) }
 
+// Drop unmaps first: the kernel keeps what is mapped.
+func (p *osPages) Drop(mem []byte) {
+	off := uintptr(unsafe.Pointer(&mem[0])) - uintptr(unsafe.Pointer(&p.mem[0]))
+	_ = unix.Madvise(mem, unix.MADV_DONTNEED)
+	_ = unix.Fadvise(p.fd, int64(off), int64(len(mem)), unix.FADV_DONTNEED)
+}
+
 // Close takes long when the file was deleted: the kernel frees its pages now.
 func (p *osPages) Close() error {
 	if p.mem == nil {

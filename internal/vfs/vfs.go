@@ -152,6 +152,8 @@ type Pages interface {
 	Here(mem []byte) bool
 	// Cold says that memory which Fill gave is what the kernel had best take first. It does not wait.
 	Cold(mem []byte)
+	// Drop gives such memory to the kernel now, as far as no socket has it. Nobody touches it before another Fill.
+	Drop(mem []byte)
 	Close() error // nobody touches the memory any more
 }
 

@@ -47,7 +47,7 @@ type Want struct {
 	Need  int64 // where the batch ends that it belongs to
 	Wish  int64 // up to here more will be asked for
 	Limit int64 // where the file's bytes end
-	Begun bool  // the begin of that batch is in memory
+	Begun bool  // the reader holds some of that batch, or of what is checked with it
 	Ahead bool  // nobody waits for it
 }
 

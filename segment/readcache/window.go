@@ -51,14 +51,24 @@ func (b *Buf) IsWindow() bool { return b.is }
 // Window is which bytes of the file a window has.
 func (b *Buf) Window() (off, n int64) { return b.pos, b.end - b.pos }
 
-// Passed says that a reader has come to a position, and whether that is the first one to reach the end of this
-// window: unless others come, nobody needs it any more.
-func (b *Buf) Passed(pos int64) (mem []byte, first bool) {
-	if !b.is || b.filling || b.passed || pos < b.end {
+// Passed says that a reader has come to its end, and whether that is the first one to leave a window: unless others
+// come, nobody needs it any more.
+func (b *Buf) Passed() (mem []byte, first bool) {
+	if !b.is || b.filling || b.passed {
 		return nil, false
 	}
 	b.passed = true
 	return b.mem.Mem, true
+}
+
+// Retire takes the window at pos out of use until Cache.Fail, if a reader has left it and nobody has any of its bytes:
+// then mem may be given to the kernel. nil: it stays.
+func (f *File) Retire(pos int64) (b *Buf, mem []byte) {
+	if b = f.At(pos); b == nil || !b.passed || b.filling || b.pins > 0 || b.mem.Refs() > 1 {
+		return nil, nil
+	}
+	b.have, b.filling = b.pos, true
+	return b, b.mem.Mem
 }
 
 // Lost is how often in a row the kernel took the window back.

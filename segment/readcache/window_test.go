@@ -49,12 +49,24 @@ func TestWindow(t *testing.T) {
 		t.Fatalf("taken back: checked %v, lost %d times, %d lent", b.Checked(70_000), b.Lost(), lent)
 	}
 	fill(b)
-	for i, pos := range []int64{99_000, 100_000, 100_000} { // only the first reader to leave it says so
-		if _, first := b.Passed(pos); first != (i == 1) {
-			t.Fatalf("reader %d at %d: first to pass %v", i, pos, first)
+	if retired, _ := f.Retire(70_000); retired != nil {
+		t.Fatal("retired before it was read")
+	}
+	for i := range 2 { // only the first reader to leave it says so
+		if _, first := b.Passed(); first != (i == 0) {
+			t.Fatalf("reader %d: first to pass %v", i, first)
 		}
 	}
-	c.Drop(&f)
+	_, answer := b.From(70_000)
+	answer.Hold()
+	if retired, _ := f.Retire(70_000); retired != nil {
+		t.Fatal("retired under an answer")
+	}
+	pool.Release(answer)
+	if retired, _ := f.Retire(70_000); retired != b || b.Has(70_001) {
+		t.Fatal("still in use")
+	}
+	c.Fail(b)
 	if lent != 0 || pool.Held() != 0 {
 		t.Fatalf("%d windows and %d bytes are held in the end", lent, pool.Held())
 	}
