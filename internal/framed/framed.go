@@ -25,11 +25,24 @@ var (
 
 // Seal fills the frame of b, which begins with Header bytes, and appends the CRC.
 func Seal(b []byte, magic uint32, version uint16, directory [16]byte) []byte {
-	le.PutUint32(b, magic)
-	le.PutUint16(b[4:], version)
-	copy(b[8:], directory[:])
-	le.PutUint64(b[56:], uint64(len(b)+Trailer))
-	return le.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	return SealParts([][]byte{b}, magic, version, directory)[0]
+}
+
+// SealParts is Seal for a file in parts. The first has the header, the last gets the CRC; parts itself stays as it is.
+func SealParts(parts [][]byte, magic uint32, version uint16, directory [16]byte) [][]byte {
+	head, size, sum := parts[0], Trailer, uint32(0)
+	for _, p := range parts {
+		size += len(p)
+	}
+	le.PutUint32(head, magic)
+	le.PutUint16(head[4:], version)
+	copy(head[8:], directory[:])
+	le.PutUint64(head[56:], uint64(size))
+	for _, p := range parts {
+		sum = crc32.Update(sum, castagnoli, p)
+	}
+	last := len(parts) - 1
+	return append(parts[:last:last], le.AppendUint32(parts[last], sum))
 }
 
 // DirectoryID is the one that a file names; journals have it at the same place.

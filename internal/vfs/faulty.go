@@ -181,7 +181,7 @@ func (f *Faults) ReadFile(name string) ([]byte, error) {
 }
 
 // WriteFile is made of the calls that it is made of, so that rules reach each.
-func (f *Faults) WriteFile(name string, data []byte) error { return writeFile(f, name, data) }
+func (f *Faults) WriteFile(name string, parts ...[]byte) error { return writeFile(f, name, parts) }
 
 func (f *Faults) Lock(name string) (func() error, error) {
 	if _, err := f.fault(CallLock, name); err != nil {

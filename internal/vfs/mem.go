@@ -483,7 +483,7 @@ func (m *Mem) ReadFile(name string) ([]byte, error) {
 }
 
 // WriteFile replaces name atomically and durably.
-func (m *Mem) WriteFile(name string, data []byte) error { return writeFile(m, name, data) }
+func (m *Mem) WriteFile(name string, parts ...[]byte) error { return writeFile(m, name, parts) }
 
 // Lock takes the lock; Crash and Kill free it.
 func (m *Mem) Lock(name string) (unlock func() error, err error) {

@@ -127,11 +127,11 @@ func withDir(dir, what string, f func(fd int) error) error {
 func (osFS) ReadFile(name string) ([]byte, error) { return os.ReadFile(name) }
 
 // WriteFile replaces name atomically and durably.
-func (o osFS) WriteFile(name string, data []byte) error { return writeFile(o, name, data) }
+func (o osFS) WriteFile(name string, parts ...[]byte) error { return writeFile(o, name, parts) }
 
 // writeFile is the dance that every FS does for WriteFile. Two writers of one name
 // at once are not provided for.
-func writeFile(f FS, name string, data []byte) error {
+func writeFile(f FS, name string, parts [][]byte) error {
 	temp := name + ".tmp"
 	if err := f.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -140,9 +140,10 @@ func writeFile(f FS, name string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = file.WriteAt(data, 0)
-	if err == nil {
-		err = file.Sync()
+	for at := int64(0); len(parts) > 0 && err == nil; at, parts = at+int64(len(parts[0])), parts[1:] {
+		if _, err = file.WriteAt(parts[0], at); err == nil {
+			err = file.Sync()
+		}
 	}
 	if closeErr := file.Close(); err == nil {
 		err = closeErr

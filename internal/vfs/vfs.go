@@ -129,8 +129,8 @@ type FS interface {
 	SyncFS(dir string) error
 	ReadFile(name string) ([]byte, error)
 	// WriteFile replaces name atomically and durably: temporary file, fdatasync,
-	// rename, directory sync.
-	WriteFile(name string, data []byte) error
+	// rename, directory sync. Parts go to the disk one by one: who else waits for it, waits for one at most.
+	WriteFile(name string, parts ...[]byte) error
 	// Lock takes an exclusive advisory lock (flock); the second taker gets ErrLocked.
 	Lock(name string) (unlock func() error, err error)
 	// Free is the space left to this user, in bytes.

@@ -1,7 +1,6 @@
 package manifest
 
 import (
-	"bytes"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -37,8 +36,8 @@ type Head struct {
 func (h *Head) Write(files vfs.FS, dir string, directory [16]byte, parts ...[]byte) error {
 	h.Put(parts[0])
 	name := CheckpointPath(dir, h.OpenEpoch, int(h.Core))
-	b := framed.Seal(bytes.Join(parts, nil), checkpointMagic, checkpointVersion, directory)
-	if err := files.WriteFile(name, b); err != nil {
+	parts = framed.SealParts(parts, checkpointMagic, checkpointVersion, directory)
+	if err := files.WriteFile(name, parts...); err != nil {
 		return fmt.Errorf("segment: write %s: %w", name, err)
 	}
 	return nil
