@@ -70,7 +70,7 @@ func (m *memory) newChunk(l *Log, need int, base int64) *chunk {
 		}
 		size = max(size, int(grown))
 	}
-	return m.addChunk(l, g, pos, min(size, m.largestChunk()), base)
+	return m.addChunk(l, g, pos, min(size, m.largestChunk(l)), base)
 }
 
 // addChunk puts a chunk of about size bytes behind the log's tail, which begins at pos of the
@@ -89,10 +89,11 @@ func (m *memory) addChunk(l *Log, g *seg, pos int64, size int, base int64) *chun
 }
 
 // largestChunk keeps many logs from taking a large piece each. Cached chunks do not
-// count: they are given up when memory is wanted.
-func (m *memory) largestChunk() int {
-	share := m.pool.Budget() / int64(2*(m.exist-m.count+1))
-	share = min(share, max(tailsUsual/int64(m.exist-m.count+1), usualChunk))
+// count: they are given up when memory is wanted. A log of which much waits is a busy one among them: small chunks
+// would be small writes.
+func (m *memory) largestChunk(l *Log) int {
+	chunks := int64(m.exist - m.count + 1)
+	share := min(m.pool.Budget()/(2*chunks), max(tailsUsual/chunks, usualChunk, l.tail.end-l.flushedAbs))
 	size := maxChunk
 	for size > minChunk && int64(size) > share {
 		size >>= 1

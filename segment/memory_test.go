@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"millrace/internal/clock"
+
+	"millrace/protocol"
 )
 
 // TestMemoryByEvidence: data that nobody reads is not kept; a reader that is behind makes it worth it.
@@ -42,4 +44,33 @@ func TestMemoryByEvidence(t *testing.T) {
 	if kept := s.Stats().CacheBytes; kept < behind {
 		t.Errorf("%d MB are kept for a reader that is %d MB behind", kept>>20, behind>>20)
 	}
+}
+
+// TestABusyLogAmongIdleOnes: thousands of logs take small chunks, but for one that much is written to.
+func TestABusyLogAmongIdleOnes(t *testing.T) {
+	const logs = 3000
+	r := newRig(t, 0)
+	r.budget, r.o.JournalFile, r.o.JournalMax = 4<<30, 16<<20, 64<<20
+	r.topic(1, logs, DefaultConfig())
+	r.open()
+	c := &coldLog{rig: r, times: map[int64]int64{}, log: r.log(firstTP)}
+	for p := range int32(logs) {
+		l := r.log(protocol.TopicPartition{Topic: topicID(1), Partition: p})
+		for homeOf(l).Admit(200) != Admitted {
+			r.turn()
+			r.perform(len(r.waiting))
+		}
+		homeOf(l).AppendLeader(l, makeBatch(t, 1, 10, r.now.Wall, uint64(p)), 1, r.now.Wall)
+	}
+	s, largest := homeOf(c.log), 0
+	usual := s.mem.largestChunk(c.log)
+	for i := range uint64(200) {
+		c.append(makeBatch(t, 1, 7000, r.now.Wall, i))
+		largest = max(largest, len(c.log.tail.last().mem))
+	}
+	if usual > 64<<10 || largest < 256<<10 {
+		t.Fatalf("chunks of %d bytes for idle logs, of %d for the busy one", usual, largest)
+	}
+	r.settle()
+	r.close()
 }
