@@ -52,6 +52,10 @@ test: build ## format, vet, house rules, unit tests, simulation, commands of the
 	go test -count=1 -p $(JOBS) -timeout 9m ./...
 	NOBUILD=1 ./test/compat/run.sh -only franz-go,sarama,kafka-go
 
+.PHONY: kafka-jars
+kafka-jars: ## fetch Apache Kafka by Maven: make test then also compares request shapes and compaction with its own
+	mvn -q -B -f bench/kafka/pom.xml dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/.cache/kafka-4.3.1/libs"
+
 .PHONY: dist packages site test-deploy
 dist: ## both programs for each of ARCHS, in bin/linux-ARCH: what images and packages are made of
 	for arch in $(ARCHS); do GOOS=linux GOARCH=$$arch go build -trimpath -o bin/linux-$$arch/ ./cmd/... || exit; done

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"regexp"
 	"sort"
 	"strings"
@@ -48,12 +47,11 @@ func requestSchemas(t *testing.T) []schema {
 	t.Helper()
 	path := os.Getenv("KAFKA_CLIENTS_JAR")
 	if path == "" {
-		home, _ := os.UserHomeDir()
-		path = filepath.Join(home, ".cache/kafka-peer/libs/kafka-clients-4.3.1.jar")
+		path = "../.cache/kafka-4.3.1/libs/kafka-clients-4.3.1.jar"
 	}
 	jar, err := zip.OpenReader(path)
 	if err != nil {
-		t.Skipf("no Kafka jar (KAFKA_CLIENTS_JAR): %v", err)
+		t.Skipf("no Kafka jar (make kafka-jars, or KAFKA_CLIENTS_JAR): %v", err)
 	}
 	defer jar.Close()
 	comment := regexp.MustCompile(`(?m)(^|\s)//[^"\n]*$|^\s*//.*$`)

@@ -21,11 +21,10 @@ func kafkaLibs(t *testing.T) string {
 	t.Helper()
 	dir := os.Getenv("KAFKA_LIBS")
 	if dir == "" {
-		home, _ := os.UserHomeDir()
-		dir = filepath.Join(home, ".cache/kafka-peer/libs")
+		dir, _ = filepath.Abs("../../.cache/kafka-4.3.1/libs")
 	}
 	if _, err := os.Stat(filepath.Join(dir, "kafka-storage-4.3.1.jar")); err != nil {
-		t.Skipf("no Kafka jars (KAFKA_LIBS): %v", err)
+		t.Skipf("no Kafka jars (make kafka-jars, or KAFKA_LIBS): %v", err)
 	}
 	if _, err := exec.LookPath("java"); err != nil {
 		t.Skipf("no java: %v", err)
