@@ -68,7 +68,7 @@ func TestPauses(t *testing.T) {
 		w.echo = true
 		k := w.connect(1)
 		cn := w.s.slots[0]
-		to := Ref{cn.slot, cn.gen, 0}
+		to := cn.ref()
 		k.in = request(protocol.Produce, 1, "c", 10)
 		w.s.Pause(to, why)
 		w.run()

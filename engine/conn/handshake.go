@@ -62,7 +62,7 @@ func (s *Set) readHandshake(cn *Conn) {
 			waiting = &s.handshakes.suspect
 		}
 		h.state = handshakeQueued
-		waiting.Push(Ref{cn.slot, cn.gen, 0})
+		waiting.Push(cn.ref())
 		s.startSteps()
 	case h.state == handshakePolls:
 		h.state = handshakeReceives

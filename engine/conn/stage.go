@@ -81,7 +81,7 @@ func (s *Set) sendWire(cn *Conn, wire []byte) {
 
 // later runs fn after a pause, unless the connection is over by then.
 func (s *Set) later(cn *Conn, pause clock.Instant, fn func()) {
-	to := Ref{cn.slot, cn.gen, 0}
+	to := cn.ref()
 	s.core.After(s.now+pause, func() {
 		if s.Find(to) != nil {
 			fn()

@@ -39,8 +39,8 @@ type wideFrames struct {
 }
 
 type wideFrameOf struct {
-	slot, gen uint32
-	size      int
+	to   Ref
+	size int
 }
 
 func (s *Set) isWide(key protocol.Key, size int) bool {
@@ -53,7 +53,7 @@ func (w *wideFrames) defers(s *Set, cn *Conn, size int) bool {
 	case cn.called:
 		cn.called = false
 	case w.waiting.Len() > 0 || !w.open(s.now):
-		w.waiting.Push(s.now.Add(time.Duration(size)*wideDelay), wideFrameOf{cn.slot, cn.gen, size}, nil)
+		w.waiting.Push(s.now.Add(time.Duration(size)*wideDelay), wideFrameOf{cn.ref(), size}, nil)
 		w.parked += size
 		s.pause(cn, PauseWide)
 		return true
@@ -82,7 +82,7 @@ func (w *wideFrames) resume(s *Set) {
 	for w.waiting.Len() > 0 && w.open(s.now) {
 		f := w.waiting.Pop()
 		w.parked -= f.size
-		if cn := s.get(f.slot, f.gen); cn != nil && cn.open() {
+		if cn := s.Find(f.to); cn != nil {
 			w.begun += f.size
 			cn.called = true
 			s.resume(cn, PauseWide)
