@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"iter"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -35,11 +36,15 @@ var attacks = []attack{
 	{name: "guesses", what: "guessed passwords of an honest user", run: guesses},
 	{name: "sasl", what: "SASL bombs", run: saslBombs},
 	{name: "frames", what: "lying counts in every API", run: lyingCounts},
-	{name: "arrays", what: "arrays that are too long, in every API", run: stretched(protocol.MaxElements + 1)},
+	{name: "arrays", what: "arrays that are too long, in some APIs a round", run: stretched(protocol.MaxElements + 1)},
 	{name: "inflate", what: "decompression bombs", run: inflation},
-	{name: "widest", what: "the longest arrays that are allowed, in every API", lawful: true,
-		run: stretched(protocol.MaxElements - 100)},
+	{name: "crowd", what: "the longest arrays that are allowed, in some APIs, from many at once", lawful: true,
+		run: stretched(longest)},
+	{name: "widest", what: "the longest arrays and longer ones, in every API, one by one", lawful: true, run: widest},
 }
+
+// longest is how many elements one array may have, beside the few of a request's others.
+const longest = protocol.MaxElements - 100
 
 // blows counts what has reached the broker.
 var blows atomic.Int64
@@ -194,6 +199,19 @@ func stretched(elements int) func(context.Context) {
 			}
 		}
 		strike(ctx, frames)
+	}
+}
+
+// widest leaves no array of any request out. Its names are all different, or all the same.
+func widest(context.Context) {
+	fmt.Println("attacking")
+	for _, all := range []iter.Seq2[string, kmsg.Request]{
+		wire.Stretched(longest, name), wire.Stretched(longest, func(int) string { return name(0) }),
+		wire.Stretched(protocol.MaxElements+1, name),
+	} {
+		for _, req := range all {
+			by(login(*victim, 1, password))(func(c *wire.Conn) { _, _ = c.Ask(req) })
+		}
 	}
 }
 
