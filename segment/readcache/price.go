@@ -4,9 +4,9 @@ import "time"
 
 // Price says from what windows have cost lately whether to fill another one, and whether it may take new pages.
 //
-// To bring a MiB into the page cache takes 10 to 80 µs of a processor in huge pages, 300 µs in small ones, and 1 to 2 ms
-// where a hypervisor gives memory lazily and the pages are new. There most windows take the pages of one that was read
-// already, and the page cache grows as fast as a share of what windows save pays for it.
+// To bring a MiB into the page cache takes 10 to 80 µs of a processor in huge pages, 300 µs in small ones, and 1 to
+// 2 ms where a hypervisor gives memory lazily and the pages are new. There most windows take the pages of one that was
+// read already, and the page cache grows as fast as a share of what windows save pays for it.
 type Price struct {
 	debt    time.Duration // what fills took beyond what they saved, and readers have yet to earn
 	dear    int           // such fills in a row
