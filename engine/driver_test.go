@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"testing"
 
 	"millrace/internal/clock"
@@ -44,4 +45,39 @@ func TestRest(t *testing.T) {
 		}
 	}
 	t.Error("it does not sleep")
+}
+
+// A core rests between the commits of a producer that does not wait for answers, but not while it has a reader.
+func TestWhoEndsResting(t *testing.T) {
+	r := newRig(t, 1)
+	r.create("t", 1)
+	producer, reader := r.connect(0), r.connect(0)
+	request := formatter.AppendRequest(nil, produceRequest("t", 0, records(1, "v")), 42)
+	const step = 100_000
+	rests := func(steps int) (n int) {
+		for i := range steps {
+			r.now.Mono += step
+			if i%3 == 0 { // so long a commit takes
+				r.release()
+			}
+			r.held = true
+			if r.write(producer, request); i%100 == 0 { // after a burst commits wait for many
+				r.write(producer, bytes.Repeat(request, 32))
+			}
+			if r.ends[producer].got = nil; r.outs[0].Rest {
+				n++
+			}
+		}
+		return n
+	}
+	if rests(1000) == 0 {
+		t.Fatal("it never rests")
+	}
+	r.ask(reader, fetchRequest("t", 0, 0, 0))
+	if n := rests(int(alertFor/step) - 1); n > 0 {
+		t.Errorf("it rests %d times after a fetch", n)
+	}
+	if rests(1000) == 0 {
+		t.Error("it never rests again")
+	}
 }
