@@ -350,7 +350,15 @@ func (q *Quorum) poke() {
 func (q *Quorum) propose() {
 	defer q.wg.Done()
 	defer close(q.started)
-	for range q.wake {
+	var calm <-chan time.Time // not nil while a command is the last write
+	for {
+		select {
+		case <-q.wake:
+		case <-calm:
+			calm = nil
+			q.endWithBarrier()
+			continue
+		}
 		q.mu.Lock()
 		list, closed := q.queue, q.closed
 		q.queue = nil
@@ -362,7 +370,7 @@ func (q *Quorum) propose() {
 				p.done(raftmeta.Outcome{}, err)
 				continue
 			}
-			if !low {
+			if calm = time.After(barrierAfter); !low {
 				q.started <- started{q.raft.Apply(b, 0), p.done, nil}
 				continue
 			}
@@ -372,8 +380,25 @@ func (q *Quorum) propose() {
 			<-settled
 		}
 		if closed {
+			if calm != nil {
+				q.endWithBarrier()
+			}
 			return
 		}
+	}
+}
+
+// barrierAfter is how long a command stays the last write of a lone voter's log.
+const barrierAfter = 100 * time.Millisecond
+
+// endWithBarrier writes an entry without meaning. Damage to the last write looks as if a crash had torn it, and it is
+// dropped; to one before it, it is found (checkTail). Voters of a cluster have each other.
+func (q *Quorum) endWithBarrier() {
+	if low, _ := q.low(); q.store == nil || low {
+		return
+	}
+	for range 2 { // the first may go in one write with commands
+		_ = q.raft.Barrier(0).Error() // a write that fails latches
 	}
 }
 

@@ -24,7 +24,7 @@ type store struct {
 // openStore opens or creates the log in dir.
 func openStore(dir string, segmentBytes int, words *logger) (*store, error) {
 	files := newSpareFS(dir, segmentBytes)
-	meta := &metaStore{fs: files} // ours, because WAL.Close leaves it open and locked
+	meta := &metaStore{fs: files, words: words} // ours, because WAL.Close leaves it open and locked
 	w, err := wal.Open(dir, wal.WithMetaStore(meta), wal.WithLogger(words),
 		wal.WithSegmentSize(segmentBytes), wal.WithSegmentFiler(segment.NewFiler(dir, files)))
 	if err != nil {
@@ -45,7 +45,8 @@ func (s *store) Close() error { return errors.Join(s.WAL.Close(), s.meta.Close()
 // size, and the list changes in one transaction. raft-wal deletes what is not listed.
 type metaStore struct {
 	metadb.BoltMetaDB
-	fs *spareFS
+	fs    *spareFS
+	words *logger
 }
 
 // Load implements types.MetaStore.
@@ -72,8 +73,13 @@ func (m *metaStore) Load(dir string) (types.PersistentState, error) {
 	if n == 0 || !state.Segments[n-1].SealTime.IsZero() {
 		return state, nil
 	}
-	if err := checkTail(filepath.Join(dir, segment.FileName(state.Segments[n-1]))); err != nil {
+	name = filepath.Join(dir, segment.FileName(state.Segments[n-1]))
+	torn, err := checkTail(name)
+	if err != nil {
 		return state, err
+	}
+	if torn {
+		m.words.Warn("the last write of the metadata log is torn or damaged, and is dropped", "file", name)
 	}
 	files := segment.NewFiler(dir, m.fs)
 	fresh, err := reseat(files, state.Segments[n-1], state.NextSegmentID)

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"os"
+	"slices"
 )
 
 // raft-wal ends its newest segment at the first frame that it cannot read: a crash has torn the last
@@ -24,14 +25,14 @@ const (
 	walPadding = walFrame - 1
 )
 
-// checkTail refuses a newest segment that has whole writes behind its end.
-func checkTail(name string) error {
+// checkTail refuses a newest segment that has whole writes behind its end. torn: there is a part of one.
+func checkTail(name string) (torn bool, _ error) {
 	b, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // listed, but not yet created
+		return false, nil // listed, but not yet created
 	}
 	if err != nil {
-		return fmt.Errorf("hraft: %w", err)
+		return false, fmt.Errorf("hraft: %w", err)
 	}
 	end, stop := walEnd(b)
 	starts := []int{stop + walFrame} // where the next write begins if the frame at stop was a commit
@@ -42,11 +43,11 @@ func checkTail(name string) error {
 	}
 	for _, from := range starts {
 		if from > end && from < len(b) && isWhole(b, from) {
-			return fmt.Errorf("%w: %s: what was written at %d is there, and something before it is not", ErrDamaged,
-				name, from)
+			return false, fmt.Errorf("%w: %s: what was written at %d is there, and something before it is not",
+				ErrDamaged, name, from)
 		}
 	}
-	return nil
+	return slices.ContainsFunc(b[min(max(end, walHead), len(b)):], func(c byte) bool { return c != 0 }), nil
 }
 
 func isCommit(b []byte) bool { return b[0] == walCommit && b[1]|b[2]|b[3] == 0 }

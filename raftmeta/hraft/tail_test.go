@@ -1,14 +1,19 @@
 package hraft
 
 import (
+	"bytes"
 	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
+
+	"millrace/raftmeta"
 )
 
 // TestDamagedLog flips a bit of a log that was written entry by entry. Wherever it is, a start finds every
@@ -72,5 +77,40 @@ func TestDamagedLog(t *testing.T) {
 	}
 	if refused < 20 {
 		t.Errorf("only %d of 300 were refused", refused)
+	}
+}
+
+// The newest command is not the last write for long: damage to it is found, and not taken for a crash's.
+func TestDamageToTheNewestCommand(t *testing.T) {
+	for _, stops := range []bool{true, false} {
+		dir := t.TempDir()
+		q := mustOpen(t, options(t, dir))
+		must(t, q, raftmeta.RegisterBroker{ID: 1})
+		must(t, q, topicNamed(1))
+		command := q.raft.LastIndex()
+		if stops {
+			_ = q.Close()
+		}
+		for end := time.Now().Add(10 * time.Second); q.raft.LastIndex() == command; runtime.Gosched() {
+			if time.Now().After(end) {
+				t.Fatal("nothing follows the command")
+			}
+		}
+		names, _ := filepath.Glob(filepath.Join(dir, "*.wal"))
+		b, err := os.ReadFile(names[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		b[bytes.Index(b, []byte(topicNamed(1).Topics[0].Name))] ^= 1
+		copied := t.TempDir()
+		if err := errors.Join(q.Close(), os.CopyFS(copied, os.DirFS(dir)),
+			os.WriteFile(filepath.Join(copied, filepath.Base(names[0])), b, 0o644)); err != nil {
+			t.Fatal(err)
+		}
+		o := options(t, copied)
+		o.OnFatal = func(error) {}
+		if _, err := Open(o); !errors.Is(err, ErrDamaged) {
+			t.Errorf("stopped %v: %v", stops, err)
+		}
 	}
 }

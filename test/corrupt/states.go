@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -58,6 +59,10 @@ const compacted = "compacted"
 
 // asMade are settings of every start on made data: what is served stays as it is.
 const asMade = "log.cleaner.enable=false"
+
+// calmMetadata is long enough for the metadata log to end with a barrier, of which nothing outside tells. Damage to a
+// command that is its last write cannot be told from a crash in it.
+const calmMetadata = time.Second
 
 // maker makes the directories, one life of the broker after the other.
 type maker struct {
@@ -151,6 +156,7 @@ func (m *maker) live(ctx context.Context, number, bursts int, clean bool) error 
 		return err
 	}
 	if !clean {
+		time.Sleep(calmMetadata)
 		p.Kill()
 		return nil
 	}
