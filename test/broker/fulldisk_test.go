@@ -67,6 +67,7 @@ func TestFullDiskIsTold(t *testing.T) {
 	}
 	t.Logf("taken again after %v", time.Since(began))
 	await(t, "it is ready again", func() bool { code, _ := p.probe(t, "/readyz"); return code == 200 })
+	await(t, "its log says so, at the end of that turn", func() bool { return strings.Contains(p.Log(), "goes on\"") })
 	if log := p.Log(); strings.Count(log, "storage waits") != 1 || strings.Count(log, "storage goes on") != 1 {
 		t.Fatalf("told %d and %d times", strings.Count(log, "storage waits"), strings.Count(log, "storage goes on"))
 	}
