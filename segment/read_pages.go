@@ -170,7 +170,7 @@ func (rd *reader) passed(g *seg, from, to int64) {
 	}
 	rd.price.Served(to - from)
 	for buf := x.cold.At(from); buf != nil && buf.End() <= to; buf = x.cold.At(buf.End()) {
-		if mem, first := buf.Passed(); first {
+		if mem, first := buf.Passed(to); first {
 			p := x.pages
 			rd.call(jobClose, nil, func() any { p.Cold(mem); return nil })
 			if rd.spent.Push(place{g, buf.End() - 1}); rd.spent.Len() > 2*spentWindows {

@@ -51,10 +51,10 @@ func (b *Buf) IsWindow() bool { return b.is }
 // Window is which bytes of the file a window has.
 func (b *Buf) Window() (off, n int64) { return b.pos, b.end - b.pos }
 
-// Passed says that a reader has come to its end, and whether that is the first one to leave a window: unless others
-// come, nobody needs it any more.
-func (b *Buf) Passed() (mem []byte, first bool) {
-	if !b.is || b.filling || b.passed {
+// Passed says that a reader has come to a position, and whether that is the first one to reach the end of this
+// window: unless others come, nobody needs it any more.
+func (b *Buf) Passed(pos int64) (mem []byte, first bool) {
+	if !b.is || b.filling || b.passed || pos < b.end {
 		return nil, false
 	}
 	b.passed = true

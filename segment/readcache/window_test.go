@@ -52,9 +52,9 @@ func TestWindow(t *testing.T) {
 	if retired, _ := f.Retire(70_000); retired != nil {
 		t.Fatal("retired before it was read")
 	}
-	for i := range 2 { // only the first reader to leave it says so
-		if _, first := b.Passed(); first != (i == 0) {
-			t.Fatalf("reader %d: first to pass %v", i, first)
+	for i, pos := range []int64{99_000, 100_000, 100_000} { // only the first reader to leave it says so
+		if _, first := b.Passed(pos); first != (i == 1) {
+			t.Fatalf("reader %d at %d: first to pass %v", i, pos, first)
 		}
 	}
 	_, answer := b.From(70_000)
@@ -67,6 +67,8 @@ func TestWindow(t *testing.T) {
 		t.Fatal("still in use")
 	}
 	c.Fail(b)
+	fill(c.AddWindow(&f, 64<<10, Want{Pos: 70_000, Limit: 100_000}))
+	c.Drop(&f)
 	if lent != 0 || pool.Held() != 0 {
 		t.Fatalf("%d windows and %d bytes are held in the end", lent, pool.Held())
 	}
