@@ -394,7 +394,10 @@ const barrierAfter = 100 * time.Millisecond
 // endWithBarrier writes an entry without meaning. Damage to the last write looks as if a crash had torn it, and it is
 // dropped; to one before it, it is found (checkTail). Voters of a cluster have each other.
 func (q *Quorum) endWithBarrier() {
-	if low, _ := q.low(); q.store == nil || low {
+	if q.store == nil {
+		return
+	}
+	if low, _ := q.low(); low {
 		return
 	}
 	for range 2 { // the first may go in one write with commands

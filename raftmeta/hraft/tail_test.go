@@ -86,8 +86,7 @@ func TestDamageToTheNewestCommand(t *testing.T) {
 		dir := t.TempDir()
 		q := mustOpen(t, options(t, dir))
 		must(t, q, raftmeta.RegisterBroker{ID: 1})
-		must(t, q, topicNamed(1))
-		command := q.raft.LastIndex()
+		command := must(t, q, topicNamed(1)).Index
 		if stops {
 			_ = q.Close()
 		}
