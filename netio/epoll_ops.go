@@ -292,9 +292,9 @@ func (e *epoll) startSend(op *Op) {
 		return
 	}
 	mem := op.Mem[:min(len(op.Mem), MaxLen)]
-	n, want, errno := e.send(op.Fd, mem, pieces(op.Vec))
+	n, want, errno := e.send(op.Fd, op.Flags, mem, pieces(op.Vec))
 	for errno == unix.EINTR {
-		n, want, errno = e.send(op.Fd, mem, pieces(op.Vec))
+		n, want, errno = e.send(op.Fd, op.Flags, mem, pieces(op.Vec))
 	}
 	switch {
 	case errno == unix.EAGAIN:
@@ -320,8 +320,8 @@ func (e *epoll) startSend(op *Op) {
 }
 
 // send sends without waiting, and tells how much it was to send.
-func (e *epoll) send(fd int32, mem []byte, vec []iovec) (n, want int, errno unix.Errno) {
-	const flags = unix.MSG_NOSIGNAL | unix.MSG_DONTWAIT
+func (e *epoll) send(fd int32, f Flags, mem []byte, vec []iovec) (n, want int, errno unix.Errno) {
+	flags := sendFlags(f&Continued != 0)
 	if e.o.hasMapped(vec) {
 		n, errno = e.o.sendMapped(fd, vec, &e.work)
 		return n, int(totalLen(vec)), errno
@@ -370,7 +370,7 @@ func (p *pending) advance(n int) {
 // tryOut goes on with a held send. False: it would block.
 func (e *epoll) tryOut(p *pending) (res int32, ok bool) {
 	for {
-		n, want, errno := e.send(p.fd, p.mem, p.vec)
+		n, want, errno := e.send(p.fd, p.flags, p.mem, p.vec)
 		switch {
 		case errno == unix.EINTR:
 			continue

@@ -90,13 +90,17 @@ func sendfile(fd, file int32, off int64, n int) (int, unix.Errno) {
 	return int(r), errno
 }
 
-// sendPieces sends memory. more: something follows at once.
-func sendPieces(fd int32, vec []iovec, more bool) (int, unix.Errno) {
-	flags := uintptr(unix.MSG_NOSIGNAL | unix.MSG_DONTWAIT)
+// sendFlags are those of a send that does not wait. more: something follows at once.
+func sendFlags(more bool) uintptr {
 	if more {
-		flags |= unix.MSG_MORE
+		return unix.MSG_NOSIGNAL | unix.MSG_DONTWAIT | unix.MSG_MORE
 	}
+	return unix.MSG_NOSIGNAL | unix.MSG_DONTWAIT
+}
+
+// sendPieces sends memory.
+func sendPieces(fd int32, vec []iovec, more bool) (int, unix.Errno) {
 	h := msghdr{iov: uintptr(unsafe.Pointer(unsafe.SliceData(vec))), iovlen: uint64(len(vec))}
-	r, _, errno := unix.Syscall(unix.SYS_SENDMSG, uintptr(fd), uintptr(unsafe.Pointer(&h)), flags)
+	r, _, errno := unix.Syscall(unix.SYS_SENDMSG, uintptr(fd), uintptr(unsafe.Pointer(&h)), sendFlags(more))
 	return int(r), errno
 }

@@ -67,11 +67,12 @@ const (
 type Flags uint16
 
 const (
-	WaitAll  Flags = 1 << iota // see OpRecv, OpSend
-	Dsync                      // see OpWrite
-	ZeroCopy                   // a wish, for OpSend to TCP: the bytes may go out uncopied where that pays
-	Abort                      // see OpShutdown
-	Drained                    // see OpRecv
+	WaitAll   Flags = 1 << iota // see OpRecv, OpSend
+	Dsync                       // see OpWrite
+	ZeroCopy                    // a wish, for OpSend to TCP: the bytes may go out uncopied where that pays
+	Abort                       // see OpShutdown
+	Drained                     // see OpRecv
+	Continued                   // for OpSend: another one follows at once, so a last packet that is not full may wait
 )
 
 // Vec is one piece of a gathered send or write: off-heap address and length,

@@ -233,6 +233,25 @@ func TestGatheredSend(t *testing.T) {
 	})
 }
 
+func TestContinuedSendWaitsForTheNext(t *testing.T) {
+	onEngines(t, Options{}, func(t *testing.T, h *harness) {
+		a, b := h.tcp()
+		out, in := h.mem(10), h.mem(20)
+		for range 20 { // the kernel waits for 200 ms at most, and the test may be held up for longer
+			h.do(Op{Kind: OpSend, Flags: Continued, Fd: *a, Mem: out})
+			unsent, err := unix.IoctlGetInt(int(*a), unix.SIOCOUTQNSD)
+			h.do(Op{Kind: OpSend, Fd: *a, Mem: out})
+			if c := h.do(Op{Kind: OpRecv, Flags: WaitAll, Fd: *b, Mem: in}); err != nil || int(c.Res) != len(in) {
+				t.Fatal(c.Res, err)
+			}
+			if unsent == len(out) {
+				return
+			}
+		}
+		t.Fatal("each went out alone")
+	})
+}
+
 // A socket nobody reads from takes what fits; the rest goes on as it is read.
 func TestSendToAFullSocket(t *testing.T) {
 	onEngines(t, Options{}, func(t *testing.T, h *harness) {

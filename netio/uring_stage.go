@@ -125,6 +125,9 @@ func (u *uring) fillSend(e *sqe, slot uint32, op *Op) {
 	if op.Flags&WaitAll != 0 {
 		e.OpcodeFlags |= unix.MSG_WAITALL
 	}
+	if op.Flags&Continued != 0 {
+		e.OpcodeFlags |= unix.MSG_MORE
+	}
 	switch len(op.Vec) {
 	case 0:
 		e.OpCode = codeSend
