@@ -115,7 +115,8 @@ func (c *Core) fetch(f *conn.Frame) {
 	}
 	t.minBytes = int(max(rq.MinBytes, 0))
 	t.maxBytes, t.watchAll = int(max(min(rq.MaxBytes, c.cfg.FetchMaxBytes), 0)), t.minBytes > 1
-	t.maxBytes = c.net.FetchMax(c.net.Find(f.To), t.maxBytes)
+	cn := c.net.Find(f.To)
+	t.maxBytes, t.sealed = c.net.FetchMax(cn, t.maxBytes), cn.Sealed()
 	t.deadline = c.now.Mono + clock.Instant(max(rq.MaxWaitMillis, 0))*1_000_000
 	t.ticket, t.code = c.fetches.sessions.Open(c.now.Mono, f.Version, rq)
 	t.ticketed = t.code == protocol.None

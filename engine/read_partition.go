@@ -80,7 +80,11 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 		return
 	}
 	var where segment.Where
-	s.extents, where = part.Log.Locate(r.offset, limit, most, first, s.extents)
+	if s.plan.sealed {
+		s.extents, where = part.Log.Locate(r.offset, limit, most, first, s.extents)
+	} else {
+		s.extents, where = part.Log.LocateToSend(r.offset, limit, most, first, s.extents)
+	}
 	switch where {
 	case segment.InMemory:
 		r.to = len(s.extents)

@@ -18,6 +18,7 @@ type readPlan struct {
 	maxBytes  int
 	watchAll  bool          // partitions with too little are waited for, too
 	followers bool          // may be read
+	sealed    bool          // the answer is encrypted
 	rack      []byte        // of the client, if that matters
 	deadline  clock.Instant // then the answer is what there is
 	timer     heap.Slot     // of the deadline

@@ -214,8 +214,9 @@ func TestPopularChunksGoToPages(t *testing.T) {
 	r.settle()
 	s, end := homeOf(c.log), c.log.Marks().High
 	want := c.naive(0, end, 1<<20)
+	locate := c.log.LocateToSend
 	inMemory := func() bool {
-		extents, where := c.log.Locate(0, end, 1<<20, true, nil)
+		extents, where := locate(0, end, 1<<20, true, nil)
 		if where == InMemory && !bytes.Equal(c.take(s, Result{Extents: extents}), want) {
 			t.Fatal("other bytes")
 		}
@@ -229,6 +230,13 @@ func TestPopularChunksGoToPages(t *testing.T) {
 	}
 	r.settle()
 	r.now.Mono = r.now.Mono.Add(time.Second)
+	locate = c.log.Locate
+	for range 2 * popularReads {
+		if r.turn(); !inMemory() {
+			t.Fatal("it was given up for a reader who copies in any case")
+		}
+	}
+	locate = c.log.LocateToSend
 	inMemory()
 	if r.turn(); inMemory() {
 		t.Fatal("it stays")

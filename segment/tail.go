@@ -209,8 +209,8 @@ func (t *tail) jump(live []*chunk, from, to, limit int64) int64 {
 	return from
 }
 
-// extents appends [from, to) and takes a reference on every piece.
-func (l *Log) extents(from, to int64, dst []Extent) []Extent {
+// extents appends [from, to) and takes a reference on every piece. plain: as for LocateToSend.
+func (l *Log) extents(from, to int64, plain bool, dst []Extent) []Extent {
 	live := l.tail.live()
 	for i := chunkOf(live, from); from < to; i++ {
 		c := live[i]
@@ -218,6 +218,8 @@ func (l *Log) extents(from, to int64, dst []Extent) []Extent {
 		c.buf.Hold()
 		if c.kept.In() {
 			l.mem.reuse.Read(c.at, b-a)
+		}
+		if c.kept.In() && plain {
 			if c.given += b - a; i == 0 && c.popular() {
 				l.mem.popular = l
 			}
@@ -235,6 +237,18 @@ func (l *Log) extents(from, to int64, dst []Extent) []Extent {
 //
 //hot:noalloc
 func (l *Log) Locate(from, limit int64, max int, oneMore bool, dst []Extent) ([]Extent, Where) {
+	return l.locate(from, limit, max, oneMore, false, dst)
+}
+
+// LocateToSend is Locate for bytes that go to a socket as they are. Only those would be cheaper from the page cache,
+// so only they make a chunk popular.
+//
+//hot:noalloc
+func (l *Log) LocateToSend(from, limit int64, max int, oneMore bool, dst []Extent) ([]Extent, Where) {
+	return l.locate(from, limit, max, oneMore, true, dst)
+}
+
+func (l *Log) locate(from, limit int64, max int, oneMore, plain bool, dst []Extent) ([]Extent, Where) {
 	switch {
 	case from < l.marks.Start:
 		return dst, Below
@@ -261,7 +275,7 @@ func (l *Log) Locate(from, limit int64, max int, oneMore bool, dst []Extent) ([]
 		}
 		return dst, InMemory
 	}
-	return l.extents(at, to, dst), InMemory
+	return l.extents(at, to, plain, dst), InMemory
 }
 
 // read copies the tail's bytes [from, from+len(b)) to b: for the journal and the

@@ -26,6 +26,7 @@ type output struct {
 	sentOf  int         // bytes of the head response that are out already
 	lent    int         // sends that are out, but the kernel still has their memory
 	copies  int         // the last so many sends were to be without a copy, and were not
+	inLine  bool        // it is in Set.toSeal
 	starved bool        // it waits for memory to encrypt into
 
 	went   int           // bytes since the last check
@@ -52,6 +53,7 @@ func (s *Set) Flush() {
 		}
 	}
 	s.unsent = s.unsent[:0]
+	s.sealInTurn()
 }
 
 // send gathers the ready responses from the head on.

@@ -81,6 +81,7 @@ type Set struct {
 	admission admission
 
 	sealed     tlsbuf.Buffers
+	toSeal     queue.Queue[Ref] // have long responses to encrypt
 	handshakes handshakes
 
 	quotas quota.Meters
@@ -139,7 +140,7 @@ func (s *Set) serveSoon(cn *Conn) {
 
 // Wakes is when connections have something to do that no completion tells.
 func (s *Set) Wakes() clock.Instant {
-	if s.ready.Len() > 0 || len(s.released) > 0 {
+	if s.ready.Len() > 0 || len(s.released) > 0 || s.toSeal.Len() > 0 {
 		return s.now
 	}
 	next := min(s.large.wakes(s.now), s.wide.wakes(s.now), s.muted.Next(), s.admission.held.Next())

@@ -16,6 +16,12 @@ import (
 // sealRetry is how soon a connection that found no memory to encrypt into tries again.
 const sealRetry = clock.Instant(2_000_000)
 
+// Long responses are encrypted one after the other, in few and large sends, each of which wakes its client once.
+const (
+	sealAtOnce  = 64 << 10  // bytes up to which a response is not long
+	sealPerTurn = 256 << 10 // after so many bytes of long ones a turn begins no other
+)
+
 // readSealed stands in for a receive into op.Mem: it decrypts into that what has come, or else receives more.
 func (s *Set) readSealed(cn *Conn, op netio.Op) {
 	in := &cn.in
@@ -23,7 +29,7 @@ func (s *Set) readSealed(cn *Conn, op netio.Op) {
 		s.serveSoon(cn)
 		return
 	}
-	most := tlsbuf.MaxBuffer
+	most := tlsbuf.MaxReceive
 	if cn.session.Principal == "" {
 		most = arena.MinSize
 	}
@@ -55,12 +61,46 @@ func (s *Set) open(cn *Conn, dst []byte) bool {
 	return n > 0 || err != nil
 }
 
-// sendSealed sends what the stage has, and a beginning of the responses that are lined up.
+// Sealed says whether what is sent is encrypted. The connection may be nil.
+func (cn *Conn) Sealed() bool { return cn != nil && cn.tls != nil }
+
+// sendSealed sends what the stage has, and a beginning of the responses that are lined up: long ones in their turn.
 func (s *Set) sendSealed(cn *Conn) {
-	if len(cn.out.left) == 0 && !cn.tls.Unsent() || cn.out.starved {
-		return
+	switch out := &cn.out; {
+	case len(out.left) == 0 && !cn.tls.Unsent(), out.starved, out.inLine:
+	case cn.tls.Resumes(), !longer(out.left, sealAtOnce):
+		s.seal(cn)
+	default:
+		out.inLine = true
+		s.toSeal.Push(cn.ref())
 	}
-	switch wire, err := cn.tls.Seal(cn.out.left); {
+}
+
+// longer says whether the pieces have more than so many bytes.
+func longer(pieces []netio.Vec, than uint64) bool {
+	for _, p := range pieces {
+		if p.Len > than {
+			return true
+		}
+		than -= p.Len
+	}
+	return false
+}
+
+// sealInTurn encrypts a turn's share of the long responses (I8).
+func (s *Set) sealInTurn() {
+	for done := 0; done < sealPerTurn && s.toSeal.Len() > 0; {
+		if cn := s.Find(s.toSeal.Pop()); cn != nil {
+			cn.out.inLine = false
+			done += s.seal(cn)
+		}
+	}
+}
+
+// seal starts a send, and says of how many bytes.
+func (s *Set) seal(cn *Conn) int {
+	wire, err := cn.tls.Seal(cn.out.left)
+	switch {
 	case err != nil:
 		s.dismiss(cn, err.Error())
 	case wire == nil:
@@ -72,11 +112,12 @@ func (s *Set) sendSealed(cn *Conn) {
 	default:
 		s.sendWire(cn, wire)
 	}
+	return len(wire)
 }
 
 func (s *Set) sendWire(cn *Conn, wire []byte) {
 	cn.out.sending = true
-	s.op(netio.Op{Kind: netio.OpSend, Fd: cn.fd, Tag: cn.tag(TagSend), Mem: wire})
+	s.op(netio.Op{Kind: netio.OpSend, Flags: cn.tls.Flags(), Fd: cn.fd, Tag: cn.tag(TagSend), Mem: wire})
 }
 
 // later runs fn after a pause, unless the connection is over by then.

@@ -130,6 +130,34 @@ func TestHowTLSConnectionsEnd(t *testing.T) {
 	}
 }
 
+func TestLongResponsesAreSealedInTurns(t *testing.T) {
+	w := newSecureWorld(t, 1<<30)
+	w.echo = false
+	sizes := []int{900_000, 900_000, 900_000, 900_000, 100}
+	for range sizes {
+		w.dial("User:a").Seal(request(protocol.Produce, 7, "", 10))
+		w.settle(1 << 30)
+	}
+	for _, size := range sizes {
+		w.answer(0, size)
+	}
+	for turn, want := range [][]int{{0, 4}, {2}, {3}, nil} {
+		var sending []int
+		w.turn(1 << 30)
+		for i, k := range w.clients {
+			if k.send != nil && !k.ended {
+				sending = append(sending, i)
+			}
+		}
+		if more := w.s.Wakes() == w.now; !slices.Equal(sending, want) || more != (turn < 2) {
+			t.Fatalf("turn %d: %v are sent to, another turn at once: %t", turn, sending, more)
+		}
+		if turn == 0 {
+			w.s.HangUp(w.s.slots[1]) // while it waits
+		}
+	}
+}
+
 func TestResponseWaitsForMemoryToSeal(t *testing.T) {
 	w := newSecureWorld(t, 64<<20)
 	k, pool := w.dial("User:a"), w.s.core.Pool

@@ -180,7 +180,7 @@ func (l *Link) sendSealed() {
 		l.hold()
 		return
 	}
-	l.set.op(netio.Op{Kind: netio.OpSend, Fd: l.fd, Tag: l.tag(opSend), Mem: wire})
+	l.set.op(netio.Op{Kind: netio.OpSend, Flags: l.tls.Flags(), Fd: l.fd, Tag: l.tag(opSend), Mem: wire})
 }
 
 func (l *Link) lineUp() bool {
@@ -328,7 +328,7 @@ func (l *Link) receive(size int) bool {
 		}
 		return true
 	default:
-		if op.Mem = l.tls.Room(size-in.to, tlsbuf.MaxBuffer); op.Mem == nil {
+		if op.Mem = l.tls.Room(size-in.to, tlsbuf.MaxReceive); op.Mem == nil {
 			l.hold()
 			return false
 		}

@@ -12,8 +12,10 @@ import (
 )
 
 const (
-	// MaxBuffer bounds one receive or send: a tenth of a millisecond of AES-GCM, and it stays in the L2 cache.
-	MaxBuffer = 256 << 10
+	// MaxReceive bounds one receive: a tenth of a millisecond of AES-GCM, and it stays in the L2 cache.
+	MaxReceive = 256 << 10
+	// MaxSend bounds one send: what clients fetch of a partition at a time.
+	MaxSend = 1 << 20
 	// budgetPart is that of I4.
 	budgetPart = 16
 	// gatherBelow is the size of pieces that are cheaper to copy together than to give a record each.
@@ -42,7 +44,7 @@ func (b *Buffers) Held() int64 { return b.held }
 
 // take gives want bytes or fewer (I4), or nil.
 func (b *Buffers) take(want int) *arena.Buf {
-	size := arena.SizeFor(min(want, MaxBuffer))
+	size := arena.SizeFor(want)
 	for size > arena.MinSize && int64(size) > (b.Pool.Budget()/budgetPart-b.held)/8 {
 		size /= 2
 	}
@@ -79,9 +81,10 @@ type Stream struct {
 	size int  // of the next receive
 	more bool // the record layer may hold something
 
-	out    window
-	plain  int    // bytes that out stands for
-	queued []byte // flights, alerts, answers to KeyUpdates
+	out       window
+	plain     int    // bytes that out stands for
+	continued bool   // the pieces had more
+	queued    []byte // flights, alerts, answers to KeyUpdates
 }
 
 // New is a stream whose handshake is not over.
@@ -91,7 +94,7 @@ func New(b *Buffers) *Stream { return &Stream{buffers: b, size: arena.MinSize} }
 func (s *Stream) Establish(r stage.Records) { s.records, s.more = r, true }
 
 // Room is memory for a receive, of which Received has to be told; nil when there is none. Its size follows the traffic,
-// between least and most as far as memory allows.
+// between least and most (MaxReceive or less) as far as memory allows.
 func (s *Stream) Room(least, most int) []byte {
 	invariant.Check(s.in.buf == nil) // I2
 	if s.in.buf = s.buffers.take(min(max(s.size, least), most)); s.in.buf == nil {
@@ -107,7 +110,7 @@ func (s *Stream) Received(n int) {
 		s.buffers.release(&s.in)
 		return
 	case n >= s.size:
-		s.size = min(4*s.size, MaxBuffer)
+		s.size = min(4*s.size, MaxReceive)
 	case n < s.size/16:
 		s.size = max(s.size/2, arena.MinSize)
 	}
@@ -148,17 +151,20 @@ func (s *Stream) Queue(records []byte) { s.queued = append(s.queued, records...)
 // Unsent says that Seal has something even without pieces.
 func (s *Stream) Unsent() bool { return len(s.queued)+len(s.out.left) > 0 }
 
+// Resumes says that Seal has the rest of the last time, and encrypts nothing.
+func (s *Stream) Resumes() bool { return len(s.out.left) > 0 }
+
 // Seal is what to send next: the rest of the last time, or what is queued and a beginning of pieces. It is nil when
 // there is no memory. Pieces may be mapped pages that fault (debug.SetPanicOnFault): ErrFault ends the stream.
 func (s *Stream) Seal(pieces []netio.Vec) (wire []byte, err error) {
-	if len(s.out.left) > 0 {
+	if s.Resumes() {
 		return s.out.left, nil
 	}
 	want := len(s.queued)
-	for i := 0; i < len(pieces) && want < MaxBuffer; i++ {
+	for i := 0; i < len(pieces) && want < MaxSend; i++ {
 		want += int(pieces[i].Len + (pieces[i].Len/stage.MaxPlaintext+2)*stage.Overhead)
 	}
-	if s.out.buf = s.buffers.take(want); s.out.buf == nil {
+	if s.out.buf = s.buffers.take(min(want, MaxSend)); s.out.buf == nil {
 		return nil, nil
 	}
 	defer s.faulted(&err)
@@ -174,6 +180,14 @@ func (s *Stream) Seal(pieces []netio.Vec) (wire []byte, err error) {
 	}
 	s.out.left = wire
 	return wire, nil
+}
+
+// Flags are for the send of what Seal gave. Records do not end where packets do.
+func (s *Stream) Flags() netio.Flags {
+	if s.continued {
+		return netio.Continued
+	}
+	return 0
 }
 
 // seal fills the capacity of out.
@@ -198,6 +212,7 @@ func (s *Stream) seal(out []byte, pieces []netio.Vec) []byte {
 		}
 		out, s.plain = s.records.Seal(out, record), s.plain+len(record)
 	}
+	s.continued = len(piece) > 0 || len(pieces) > 0
 	return out
 }
 

@@ -36,6 +36,9 @@ func TestSeal(t *testing.T) {
 				pieces, rest = append(pieces, piece(rest[:n])), rest[n:]
 			}
 			wire, _ := s.Seal(pieces)
+			if rest := len(want) - done - s.plain; (s.Flags() == netio.Continued) != (rest > 0) {
+				t.Fatalf("seed %d: %d bytes are not sealed, flags %d", seed, rest, s.Flags())
+			}
 			n := min(len(wire), rng.IntN(100_000))
 			plain, _, err := client.Open(wire[:n])
 			if got, done = append(got, plain...), done+s.Sent(n); err != nil || wire == nil {

@@ -306,7 +306,7 @@ func (c *shardCore) fetch(p *part, from int64, most int, cur *cursor) {
 	s := c.s
 	m := p.log.Marks()
 	var where segment.Where
-	c.extents, where = p.log.Locate(from, m.High, most, true, c.extents[:0])
+	c.extents, where = p.log.LocateToSend(from, m.High, most, true, c.extents[:0])
 	s.w.Tally[Reads]++
 	switch where {
 	case segment.InMemory:
