@@ -13,11 +13,12 @@ import (
 // nothing, and a journal write waits 0.4–0.8 ms behind a read of 1 MiB. But what writers notice
 // most is the core itself: a request that comes waits until the turn is over, and a turn that
 // checks 1 MiB of batches takes some 100 µs. So beside writers there is a rate, and not only
-// small steps: with steps alone readers took 1 GB/s and the writers' p99 was 3.5 times as high,
-// with 128 MB/s it is the same as alone (docs/decisions/0008-cold-reads.md has the figures).
+// small steps: with steps alone readers took 1 GB/s and the writers' p99 was 3.5 times as high
+// (docs/decisions/0008-cold-reads.md has the figures).
 //
 // Within the rate it matters when. Best is right after a journal write of this core has ended:
-// who waited for it has yet to send the next request.
+// who waited for it has yet to send the next request. So reads are few enough for those moments,
+// and much credit may gather before one goes at any other.
 type Budget struct {
 	Reads int // that may be in flight
 	Slice int // bytes of one
@@ -48,14 +49,14 @@ const (
 	// While nobody writes, reads are as large as is good for the disk, and a turn checks as
 	// much as one answer has.
 	aloneReads, aloneSlice, aloneWork    = 2, arena.MaxSize, arena.MaxSize
-	besideReads, besideSlice, besideWork = 1, 128 << 10, 64 << 10
+	besideReads, besideSlice, besideWork = 1, 256 << 10, 64 << 10
 	// besideRate is what all cores' readers get together beside writers, in bytes a second, and
 	// besideShare times as much as is written, so that whoever is behind comes to the end.
-	besideRate, besideShare = 128_000_000, 2
+	besideRate, besideShare = 290_000_000, 2
 	// gap is how long after a journal write reads may go without waiting for more credit.
-	gap = clock.Instant(50_000)
+	gap = clock.Instant(20_000)
 	// late: so many bytes are due that they go at any moment. patience: so long readers are held.
-	late     = 4 * besideSlice
+	late     = 16 * besideSlice
 	patience = clock.Instant(1_000_000)
 	// writersFor is how long somebody counts as writing.
 	writersFor = clock.Instant(20_000_000)
