@@ -16,27 +16,58 @@ import (
 //
 // Idle is no more than a few writes, no discard and nothing in flight for a second, of all disks
 // together. Large discards take long and are few: counting requests alone would not see them.
+//
+// A guest that gives free memory back to its hypervisor must be done with that, too: the disk stands
+// still for tenths of a second meanwhile, and only who flushes pays for the page cache that another has freed.
 func Rest(ctx context.Context, pause, patience time.Duration) {
 	time.Sleep(pause)
 	unix.Sync()
 	const calm = 50 // writes a second are no load: a broker's timers, the kernel's journal
-	last := readDisks()
-	for until := time.Now().Add(patience); ctx.Err() == nil && time.Now().Before(until); {
+	began := time.Now()
+	last, reported := readDisks(), began
+	for ctx.Err() == nil {
 		time.Sleep(time.Second)
 		now := readDisks()
-		if now.writes-last.writes <= calm && now.discards == last.discards && now.inFlight+last.inFlight == 0 {
+		if now.reports != last.reports {
+			reported = time.Now()
+		}
+		idle := now.writes-last.writes <= calm && now.discards == last.discards && now.inFlight+last.inFlight == 0
+		reporting := now.reports > 0 && time.Since(reported) < reportsEvery && time.Since(began) < reportsMost
+		if !reporting && (idle || time.Since(began) >= patience) {
 			return
 		}
 		last = now
 	}
 }
 
-type disks struct{ writes, discards, inFlight int64 }
+const (
+	// reportsEvery is a little more than the kernel's pause between reports of free pages (mm/page_reporting.c).
+	reportsEvery = 2500 * time.Millisecond
+	// reportsMost is how long their end is waited for, whatever the patience.
+	reportsMost = 40 * time.Second
+)
+
+type disks struct{ writes, discards, inFlight, reports int64 }
+
+// countReports is how many reports of free pages a virtio balloon has answered, by the text of /proc/interrupts.
+func countReports(interrupts string) (sum int64) {
+	for line := range strings.Lines(interrupts) {
+		if strings.HasSuffix(strings.TrimSpace(line), "-reporting_vq") {
+			for _, field := range strings.Fields(line) {
+				n, _ := strconv.ParseInt(field, 10, 64) // only the processors' counts are bare numbers
+				sum += n
+			}
+		}
+	}
+	return sum
+}
 
 // readDisks sums up what all disks have completed and what they are at (/proc/diskstats,
 // fields 8, 15 and 12 of a line; Documentation/admin-guide/iostats.rst).
 func readDisks() (d disks) {
-	b, _ := os.ReadFile("/proc/diskstats")
+	b, _ := os.ReadFile("/proc/interrupts")
+	d.reports = countReports(string(b))
+	b, _ = os.ReadFile("/proc/diskstats")
 	for line := range strings.Lines(string(b)) {
 		f := strings.Fields(line)
 		if len(f) < 15 {
