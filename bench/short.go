@@ -195,26 +195,31 @@ func gigabytes(usual int) string {
 	return strconv.Itoa(usual) + "GB"
 }
 
-// beside puts a paced load on a broker, alone and then beside a consumer that reads what only the disk has.
+// beside puts a paced load on a broker, alone and then beside a consumer that reads what only the disk has. The
+// consumer begins in the writer's warm-up and ends just before it. Alone it would be faster, and would leave ours with
+// mapped pages that dropCache cannot take.
 func beside(ctx context.Context, c *record.Experiment, l *record.Load, v *record.Variant, _ int) (
 	*record.Sample, error) {
-	dropCache()
-	alone, err := c.Load(ctx, v, shortFile, "paced", "--duration", c.For(l).String())
+	paced := func() (*record.Sample, error) {
+		return c.Load(ctx, v, shortFile, "paced", "--warmup", "2s", "--duration", c.For(l).String())
+	}
+	dropCache(ctx, c)
+	alone, err := paced()
 	if err != nil || alone.Failed != "" {
 		return alone, err
 	}
-	dropCache()
+	dropCache(ctx, c)
 	type outcome struct {
 		s   *record.Sample
 		err error
 	}
 	reader := make(chan outcome, 1)
 	go func() {
-		s, err := c.Load(ctx, v, shortFile, "old", "--duration", (c.For(l) + 4*time.Second).String())
+		time.Sleep(time.Second)
+		s, err := c.Load(ctx, v, shortFile, "old", "--warmup", "900ms", "--duration", c.For(l).String())
 		reader <- outcome{s, err}
 	}()
-	time.Sleep(time.Second)
-	s, err := c.Load(ctx, v, shortFile, "paced", "--duration", c.For(l).String())
+	s, err := paced()
 	read := <-reader
 	if err := failure(read.s, read.err); err != nil {
 		return nil, err
@@ -241,8 +246,8 @@ func beside(ctx context.Context, c *record.Experiment, l *record.Load, v *record
 
 // dropCache empties the page cache, where the right to do so is there: Kafka's old data shall come from
 // the disk, too.
-func dropCache() {
+func dropCache(ctx context.Context, c *record.Experiment) {
 	unix.Sync()
 	_ = os.WriteFile("/proc/sys/vm/drop_caches", []byte("1"), 0)
-	time.Sleep(time.Second)
+	workspace.Rest(ctx, 0, c.Patience)
 }
