@@ -21,5 +21,6 @@
 //	I6  Until it has a principal, a connection takes a bounded time, and nothing of the others' receive
 //	    buffers (guest.go); only the requests of a login are decoded (login.go).
 //	I7  Wide requests of the cold APIs cannot take most of a core, however many they are (wide.go).
-//	I8  However many long responses are due over TLS, a turn encrypts about one, and short ones do not wait (stage.go).
+//	I8  Long responses over TLS share a turn's encryption in the order of their coming; short ones do not wait
+//	    (stage.go).
 package conn

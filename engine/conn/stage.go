@@ -18,8 +18,10 @@ const sealRetry = clock.Instant(2_000_000)
 
 // Long responses are encrypted one after the other, in few and large sends, each of which wakes its client once.
 const (
-	sealAtOnce  = 64 << 10  // bytes up to which a response is not long
-	sealPerTurn = 256 << 10 // after so many bytes of long ones a turn begins no other
+	// sealAtOnce is up to where a response is not long.
+	sealAtOnce = 64 << 10
+	// sealEach is a turn's share for each that waits: as much as a producer may bring, or consumers would fall behind.
+	sealEach = tlsbuf.MaxReceive
 )
 
 // readSealed stands in for a receive into op.Mem: it decrypts into that what has come, or else receives more.
@@ -89,10 +91,10 @@ func longer(pieces []netio.Vec, than uint64) bool {
 
 // sealInTurn encrypts a turn's share of the long responses (I8).
 func (s *Set) sealInTurn() {
-	for done := 0; done < sealPerTurn && s.toSeal.Len() > 0; {
+	for share := sealEach * s.toSeal.Len(); share > 0 && s.toSeal.Len() > 0; {
 		if cn := s.Find(s.toSeal.Pop()); cn != nil {
 			cn.out.inLine = false
-			done += s.seal(cn)
+			share -= s.seal(cn)
 		}
 	}
 }

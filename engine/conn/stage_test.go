@@ -133,7 +133,7 @@ func TestHowTLSConnectionsEnd(t *testing.T) {
 func TestLongResponsesAreSealedInTurns(t *testing.T) {
 	w := newSecureWorld(t, 1<<30)
 	w.echo = false
-	sizes := []int{900_000, 900_000, 900_000, 900_000, 100}
+	sizes := []int{900_000, 900_000, 900_000, 900_000, 900_000, 100}
 	for range sizes {
 		w.dial("User:a").Seal(request(protocol.Produce, 7, "", 10))
 		w.settle(1 << 30)
@@ -141,7 +141,7 @@ func TestLongResponsesAreSealedInTurns(t *testing.T) {
 	for _, size := range sizes {
 		w.answer(0, size)
 	}
-	for turn, want := range [][]int{{0, 4}, {2}, {3}, nil} {
+	for turn, want := range [][]int{{0, 1, 5}, {3}, {4}, nil} {
 		var sending []int
 		w.turn(1 << 30)
 		for i, k := range w.clients {
@@ -153,7 +153,7 @@ func TestLongResponsesAreSealedInTurns(t *testing.T) {
 			t.Fatalf("turn %d: %v are sent to, another turn at once: %t", turn, sending, more)
 		}
 		if turn == 0 {
-			w.s.HangUp(w.s.slots[1]) // while it waits
+			w.s.HangUp(w.s.slots[2]) // while it waits
 		}
 	}
 }
