@@ -153,7 +153,7 @@ func (c *simTxn) init() {
 		c.id = l.idOf(c.slot)
 		c.timeout = int32(20 << b.rng.IntN(6))
 	}
-	c.modern = l.modern[c.slot] // a client of TV2 that was fenced could get the epoch of one that speaks TV1
+	modern := l.modern[c.slot] // a client of TV2 that was fenced could get the epoch of one that speaks TV1
 	req.TransactionalID, req.TransactionTimeoutMillis = &c.id, c.timeout
 	req.ProducerID, req.ProducerEpoch = as.pid, as.epoch
 	c.link.ask(req, func(r kmsg.Response) {
@@ -161,7 +161,8 @@ func (c *simTxn) init() {
 		switch code := protocol.Code(resp.ErrorCode); {
 		case code == protocol.None:
 			c.become(owner{resp.ProducerID, resp.ProducerEpoch})
-			c.stale, c.input = false, -1
+			// Not before: if the answer is lost, sequences of TV1 that never arrived would go on under TV2.
+			c.modern, c.stale, c.input = modern, false, -1
 		case fenced(code) && as.pid >= 0:
 			b.w.Tally[Fenced]++
 			c.lose()

@@ -22,4 +22,5 @@ var Committed = []struct {
 	{"storage", 1601, "an index kept an entry that a checkpoint had written for a batch which a crash took"},
 	{"broker", 1558, "readers of old data gave up one half of a piece for the other, for ever"},
 	{"security", 69, "a journal that had taken over one file as large as its limit let producers wait for ever"},
+	{"broker", 470, "the model's client changed to TV2 without a new epoch"},
 }
