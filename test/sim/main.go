@@ -28,6 +28,10 @@ func main() {
 	if *scenario != "" {
 		sim.Scenarios = slices.DeleteFunc(sim.Scenarios, func(sc sim.Scenario) bool { return sc.Name != *scenario })
 	}
+	if len(sim.Scenarios) == 0 {
+		fmt.Fprintf(os.Stderr, "there is no scenario %q: docs/SIMULATION.md has their names\n", *scenario)
+		os.Exit(2)
+	}
 	debug.SetGCPercent(300) // disks are on the heap, and die with their runs
 	ok := false
 	switch {
