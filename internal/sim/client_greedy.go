@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine"
+	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/protocol/batch"
 	"millrace/raftmeta"
@@ -22,7 +24,13 @@ type simGreedy struct {
 	link   *link
 	serial int
 	unsure bool // the broker may hang up: by our doing, or acks 0 and a refusal
+
+	stalled clock.Instant // since then it reads nothing; 0: it reads
 }
+
+// longStall is for how long a client may read nothing while memory is short: the broker's ten seconds, less the one
+// that its look may add. A slow event makes a stall that long.
+const longStall = 9 * time.Second
 
 // newLittle is the chance of runs in which cores have little memory; nil: it is no such run.
 func newLittle(seed uint64) *rand.Rand {
@@ -58,9 +66,10 @@ func newGreedy(b *brokerRun, number int) *simGreedy {
 
 func (g *simGreedy) down() {
 	b := g.b
-	b.check(g.unsure || b.deserted || b.cores == nil || b.stopped > 0 || b.trouble != nil,
+	tooLong := g.stalled != 0 && b.w.now.Mono.Sub(g.stalled) >= longStall
+	b.check(g.unsure || tooLong || b.deserted || b.cores == nil || b.stopped > 0 || b.trouble != nil,
 		"the broker hung up on greedy client %d without a reason", g.number)
-	g.unsure = false
+	g.unsure, g.stalled = false, 0
 }
 
 func (g *simGreedy) next() {
@@ -76,7 +85,11 @@ func (g *simGreedy) next() {
 	case 1, 2:
 		b.w.Tally[Stalls]++
 		g.link.conn.Stall()
-		g.link.soon(time.Duration(r.IntN(200))*time.Millisecond, g.link.conn.Resume)
+		g.stalled = cmp.Or(g.stalled, b.w.now.Mono)
+		g.link.soon(time.Duration(r.IntN(200))*time.Millisecond, func() {
+			g.stalled = 0
+			g.link.conn.Resume()
+		})
 	}
 	for n := r.IntN(12); n > 0 && len(g.link.waiting) < 100; n-- {
 		t := b.topics[r.IntN(len(b.topics))]

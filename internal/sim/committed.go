@@ -23,4 +23,5 @@ var Committed = []struct {
 	{"broker", 1558, "readers of old data gave up one half of a piece for the other, for ever"},
 	{"security", 69, "a journal that had taken over one file as large as its limit let producers wait for ever"},
 	{"broker", 470, "the model's client changed to TV2 without a new epoch"},
+	{"broker", 767, "the model did not expect that a client which reads nothing for ten seconds is closed"},
 }
