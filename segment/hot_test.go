@@ -55,7 +55,7 @@ func hotPath(t *testing.T, placeMin int) {
 			for d.turn(); l.Marks().High <= base; d.turn() {
 			}
 			var where Where
-			exts, where = l.Locate(base, l.Marks().High, 1<<20, true, exts[:0])
+			exts, where = l.LocateToSend(base, l.Marks().High, 1<<20, true, exts[:0])
 			if where != InMemory || len(exts) == 0 {
 				t.Fatalf("locate: %d", where)
 			}

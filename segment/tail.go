@@ -218,10 +218,10 @@ func (l *Log) extents(from, to int64, plain bool, dst []Extent) []Extent {
 		c.buf.Hold()
 		if c.kept.In() {
 			l.mem.reuse.Read(c.at, b-a)
-		}
-		if c.kept.In() && plain {
-			if c.given += b - a; i == 0 && c.popular() {
-				l.mem.popular = l
+			if plain {
+				if c.given += b - a; i == 0 && c.popular() {
+					l.mem.popular = l
+				}
 			}
 		}
 		dst = append(dst, Extent{Buf: c.buf, Mem: c.mem[a:b:b]})
@@ -248,6 +248,7 @@ func (l *Log) LocateToSend(from, limit int64, max int, oneMore bool, dst []Exten
 	return l.locate(from, limit, max, oneMore, true, dst)
 }
 
+//hot:noalloc
 func (l *Log) locate(from, limit int64, max int, oneMore, plain bool, dst []Extent) ([]Extent, Where) {
 	switch {
 	case from < l.marks.Start:
