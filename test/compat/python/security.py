@@ -135,13 +135,20 @@ def note_cause(record):
 logging.getLogger("aiokafka").addFilter(note_cause)
 
 
+def class_of(error):
+    """librdkafka calls a failed handshake _SSL, but _TRANSPORT if every answer was there before its first
+    SSL_connect returned (rd_kafka_transport_ssl_connect): that is up to this machine's scheduler."""
+    in_handshake = "SSL routines" in error.str() and "in state SSL_HANDSHAKE" in error.str()
+    return "_SSL" if in_handshake and error.name() == "_TRANSPORT" else error.name()
+
+
 def outcome(p):
     logged.cause = None
     try:
         CLIENTS[sys.argv[1]](p)
         return "ok"
     except confluent_kafka.KafkaException as e:
-        return f"{e.args[0].name()}\t{e.args[0].str()!r}"
+        return f"{class_of(e.args[0])}\t{e.args[0].str()!r}"
     except Exception as e:
         if logged.cause:
             return f"{type(e).__name__} after {type(logged.cause).__name__}\t{logged.cause!r}"
