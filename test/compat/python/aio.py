@@ -3,11 +3,13 @@
 import asyncio
 import os
 import time
+from contextlib import suppress
 
 import aiokafka
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListener, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewPartitions, NewTopic
 from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
+from aiokafka.errors import CommitFailedError
 from aiokafka.structs import OffsetAndMetadata
 
 from suite import BOOTSTRAP, FOREIGN, PREFIX, Record, Suite, check, compare, equal, fixture
@@ -84,7 +86,8 @@ async def rebalance():
                 got = await c.getmany(timeout_ms=200)
                 if got:
                     seen.update(r.value for rs in got.values() for r in rs)
-                    await c.commit()
+                    with suppress(CommitFailedError):  # a rebalance came between: the records come again
+                        await c.commit()
 
         return c, asyncio.create_task(loop())
 

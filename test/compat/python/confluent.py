@@ -90,6 +90,19 @@ def foreign(name):
     compare(RECORDS, read_all(FOREIGN + name, PARTITIONS))
 
 
+def committed(c):
+    """False if a rebalance came between: librdkafka commits while it joins again, with the generation
+    that it had, and Kafka refuses that too (librdkafka issue 4059)."""
+    try:
+        c.commit(asynchronous=False)
+    except KafkaException as e:
+        if e.args[0].code() in (KafkaError.ILLEGAL_GENERATION, KafkaError.REBALANCE_IN_PROGRESS):
+            return False
+        if e.args[0].code() != KafkaError._NO_OFFSET:  # what it had read is another member's now
+            raise
+    return True
+
+
 def rebalance(strategy):
     p = producer()
     topic = f"{PREFIX}.balance"
@@ -100,15 +113,15 @@ def rebalance(strategy):
                               heartbeat_interval_ms=500,
                               partition_assignment_strategy=strategy)
             self.c.subscribe([topic])
-            self.owned = set()
+            self.owned, self.refused = set(), False
 
         def poll(self):
             got = []
             for m in self.c.consume(100, timeout=0.2):
                 check(not m.error(), str(m.error()))
                 got.append(m.value())
-            if got:
-                self.c.commit(asynchronous=False)
+            if got or self.refused:
+                self.refused = not committed(self.c)
             self.owned = {tp.partition for tp in self.c.assignment()}  # only from this thread
             return got
 
@@ -117,6 +130,7 @@ def rebalance(strategy):
 
         def close(self):
             self.c.close()
+            check(not self.refused, "a commit was still refused when the group had settled")
 
     def produce(topic, partition, value):
         if topic is None:

@@ -5,6 +5,7 @@ import time
 import kafka
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import ConfigResource, ConfigResourceType, NewPartitions, NewTopic
+from kafka.errors import CommitFailedError, RebalanceInProgressError
 from kafka.structs import OffsetAndMetadata
 
 from suite import (BOOTSTRAP, FOREIGN, PREFIX, Record, Suite, balance, check, compare, equal,
@@ -56,6 +57,15 @@ def foreign(name):
     compare(RECORDS, read_all(FOREIGN + name, PARTITIONS))
 
 
+def committed(c):
+    """False if a rebalance came between."""
+    try:
+        c.commit()
+    except (CommitFailedError, RebalanceInProgressError):
+        return False
+    return True
+
+
 def rebalance():
     p = producer()
 
@@ -67,7 +77,7 @@ def rebalance():
             self.c = consumer(group_id=f"{PREFIX}-balance", session_timeout_ms=10000,
                               heartbeat_interval_ms=500)
             self.c.subscribe([f"{PREFIX}.balance"])
-            self.owned, self.since = set(), time.monotonic()
+            self.owned, self.since, self.refused = set(), time.monotonic(), False
 
         def poll(self):
             # 3.0.12 forgets that it has joined when the topic's metadata came late and poll returned
@@ -77,8 +87,8 @@ def rebalance():
                 self.join()
             got = [r.value for rs in self.c.poll(timeout_ms=200).values() for r in rs]
             self.owned = {tp.partition for tp in self.c.assignment()}
-            if got:
-                self.c.commit()
+            if got or self.refused:
+                self.refused = not committed(self.c)
             return got
 
         def assignment(self):
@@ -86,6 +96,7 @@ def rebalance():
 
         def close(self):
             self.c.close()
+            check(not self.refused, "a commit was still refused when the group had settled")
 
     def produce(topic, partition, value):
         if topic is None:

@@ -142,6 +142,7 @@ def balance(join, produce, topic, partitions):
     close(). produce(topic, partition, value) and then produce(None, 0, None) to flush.
     """
     seen, lock, written = set(), threading.Lock(), set()
+    stamp = time.time_ns()  # what an earlier case left in the topic must not count as read
 
     class Runner(threading.Thread):
         def __init__(self, name):
@@ -152,11 +153,13 @@ def balance(join, produce, topic, partitions):
 
         def run(self):
             try:
-                while not self.stop.is_set():
-                    values = self.member.poll()
-                    with lock:
-                        seen.update(values)
-                self.member.close()
+                # Also after a failure: a cooperative consumer of librdkafka that is left to the garbage
+                # collector never ends, and takes the case that runs then with it.
+                with contextlib.closing(self.member):
+                    while not self.stop.is_set():
+                        values = self.member.poll()
+                        with lock:
+                            seen.update(values)
             except BaseException as e:
                 traceback.print_exc()
                 self.error = e
@@ -166,9 +169,16 @@ def balance(join, produce, topic, partitions):
                 raise self.error
             return set(self.member.assignment())
 
+        def leave(self):
+            self.stop.set()
+            self.join(30)
+            check(not self.is_alive(), "a member did not close")
+            if self.error:
+                raise self.error
+
     def write(round):
         for i in range(50 * partitions):
-            value = b"%d-%d" % (round, i)
+            value = b"%d-%d-%d" % (stamp, round, i)
             produce(topic, i % partitions, value)
             written.add(value)
         produce(None, 0, None)
@@ -183,12 +193,8 @@ def balance(join, produce, topic, partitions):
                and not a.parts() & b.parts())
     write(1)
     eventually("both rounds are read", lambda: written <= seen)
-    b.stop.set()
-    b.join(30)
-    check(not b.is_alive(), "the leaving member did not close")
+    b.leave()
     eventually("the one that stays owns everything", lambda: a.parts() == everything)
     write(2)
     eventually("nothing is lost", lambda: written <= seen)
-    a.stop.set()
-    a.join(30)
-    check(not a.is_alive(), "the last member did not close")
+    a.leave()
