@@ -66,7 +66,8 @@ func (c *Core) planTopic(t *produceTask, rq *hot.ProduceRequest, view *authz.Vie
 	t.topics = append(t.topics, produceTopic{
 		name: [2]int{from, len(t.names)}, id: rq.Topic.ID, parts: rq.Topic.Partitions,
 	})
-	denied, remote := view != nil && mayNotWrite(view, top, rq.Topic.Name), false
+	allowed := view == nil || top != nil && view.Wrote(top.meta)
+	denied, remote := !allowed && mayNotWrite(view, top, rq.Topic.Name), false
 	if denied {
 		refuse = protocol.TopicAuthorizationFailed
 	}

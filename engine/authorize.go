@@ -17,7 +17,7 @@ import (
 // mayNotWrite is about a topic of a Produce; top is nil if there is none. An unknown id has no name to ask about.
 func mayNotWrite(v *authz.View, top *topic, name []byte) bool {
 	if top != nil {
-		return v.LacksTopic(protocol.Produce, acl.Write, top.meta)
+		return v.LacksWrite(top.meta)
 	}
 	return len(name) > 0 && v.Lacks(protocol.Produce, acl.Write, acl.Topic, string(name))
 }

@@ -38,9 +38,10 @@ type View struct {
 	session *conn.Session
 	audit   *audit.Log
 
-	topics [16]topicMemo // by a byte of the id
-	txn    memo
-	writes *bool // to any topic
+	written *raftmeta.Topic // the last that LacksWrite has allowed
+	topics  [16]topicMemo   // by a byte of the id
+	txn     memo
+	writes  *bool // to any topic
 }
 
 // memo is what may be done to the resource of a name.
@@ -154,6 +155,20 @@ func (v *View) LacksTopic(api protocol.Key, op acl.Operation, t *raftmeta.Topic)
 	}
 	return !m.ops.Has(op) && v.Lacks(api, op, acl.Topic, t.Name)
 }
+
+// LacksWrite is LacksTopic for a Produce.
+//
+//hot:noalloc
+func (v *View) LacksWrite(t *raftmeta.Topic) bool {
+	if v.LacksTopic(protocol.Produce, acl.Write, t) {
+		return true
+	}
+	v.written = t
+	return false
+}
+
+// Wrote says, without a call, that LacksWrite has just allowed this topic: most producers stay with one.
+func (v *View) Wrote(t *raftmeta.Topic) bool { return v.written == t }
 
 // LacksTransaction is Lacks for the transactional id of a Produce. It allocates when that is another than the last.
 func (v *View) LacksTransaction(id []byte) bool {

@@ -67,7 +67,7 @@ func (s *Set) meter(cn *Conn, f *Frame, bytes int) {
 		s.account(cn, f.Session)
 	}
 	if s.quotas.Work(account, bytes); f.Key != protocol.Produce {
-		s.mute(cn, quota.Time, s.quotas.Wait(account, quota.Time))
+		s.muteForTime(cn)
 		return
 	}
 	s.mute(cn, quota.Produce, s.quotas.Take(account, quota.Produce, bytes))
@@ -82,9 +82,13 @@ func (s *Set) worked(cn *Conn, bytes int) {
 
 // MeterAcked holds a Produce that wants an answer to the quota of time. As in Kafka, others are not.
 func (s *Set) MeterAcked(cn *Conn) {
-	if s.quotas.On() {
-		s.mute(cn, quota.Time, s.quotas.Wait(&cn.throttle.account, quota.Time))
+	if s.quotas.MayOwe(&cn.throttle.account, quota.Time) {
+		s.muteForTime(cn)
 	}
+}
+
+func (s *Set) muteForTime(cn *Conn) {
+	s.mute(cn, quota.Time, s.quotas.Wait(&cn.throttle.account, quota.Time))
 }
 
 // advanceMax is how much a bucket may owe for a new connection to produce before it waits.

@@ -63,12 +63,23 @@ func (m *Meters) Wait(a *Account, kind Kind) clock.Instant {
 	return 0
 }
 
+// MayOwe says, without a call, that Wait is worth asking.
+func (m *Meters) MayOwe(a *Account, kind Kind) bool {
+	x := a.meters[kind]
+	return x != nil && (x.gone || x.paid > m.now)
+}
+
 // Take charges so many units, and then is Wait.
 //
 //hot:noalloc
 func (m *Meters) Take(a *Account, kind Kind, units int) clock.Instant {
 	x := m.of(a, kind)
 	if x == nil {
+		return 0
+	}
+	paid, cost := max(x.paid, m.now-burst), float64(units)*x.price
+	if x.listed && units >= 0 && cost <= float64(m.now-paid) { // what charge comes to while nothing is owed
+		x.paid, x.pending = paid+clock.Instant(cost), x.pending+clock.Instant(cost)
 		return 0
 	}
 	m.charge(x, int64(units))
