@@ -168,6 +168,9 @@ func (s *Set) Malformed(f *Frame) {
 // badFrame closes a connection that sent what is no request.
 func (s *Set) badFrame(cn *Conn, why string, figures ...any) {
 	s.core.Stats.BadFrames++
+	if cn.guest.shaken && !cn.guest.In() {
+		s.guests.standings.wastedLogin(cn.guest.from.name, s.now)
+	}
 	s.dismiss(cn, why, figures...)
 }
 

@@ -86,7 +86,7 @@ func (g *guests) remove(cn *Conn, now clock.Instant) {
 		return
 	}
 	if cn.guest.shaken && cn.session.Principal == "" {
-		g.standings.wasted(cn.guest.from.name, now)
+		g.standings.wastedHandshake(cn.guest.from.name, now)
 	} else if cn.guest.shaken {
 		g.standings.trust(cn.guest.from.name, now)
 	}

@@ -222,7 +222,7 @@ func TestWastedHandshakesAreSlowedDown(t *testing.T) {
 	}
 	expect("10.0.0.7", 12, 12, 1)
 	expect("10.0.0.8", 12)
-	w.now = w.now.Add(debtMax)
+	w.now = w.now.Add(owesMax * handshakeCost)
 	expect("10.0.0.7", 12, 12, 1)
 	patient := []*secureClient{w.dial("User:a"), w.dial("User:b")}
 	for _, k := range patient {
@@ -237,4 +237,13 @@ func TestWastedHandshakesAreSlowedDown(t *testing.T) {
 		}
 	}
 	expect("10.0.0.7", 12, 12, 12) // somebody has logged in from there
+
+	for range owesMax {
+		w.dial("User:a").Seal([]byte{0, 0, 0, 1, 0}) // no request is so small
+	}
+	w.settle(1 << 20)
+	expect("10.0.0.7", 1) // in vain
+	expect("10.0.0.9", 12)
+	w.now = w.now.Add(owesMax * loginCost)
+	expect("10.0.0.7", 12, 12, 12)
 }
