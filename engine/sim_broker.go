@@ -85,11 +85,32 @@ func (s *SimBroker) Short() bool {
 	return slices.ContainsFunc(s.b.cores, func(c *Core) bool { return c.short })
 }
 
+// comingFree counts the fetches that the core's next turn ends. Their parts have come home without a wake-up, and an
+// idle core may have no turn for long.
+func (c *Core) comingFree() (n int) {
+	home := map[*readPlan]int{}
+	for _, q := range c.from {
+		if q == nil {
+			continue
+		}
+		for i := q.head.Load(); i != q.tail.Load(); i++ {
+			if m := &q.slots[i%queueSlots]; m.kind == msgReadFree {
+				p := m.read.plan
+				home[p]++
+				if _, fetch := p.reader.(*fetchTask); fetch && home[p] == p.out {
+					n++
+				}
+			}
+		}
+	}
+	return n
+}
+
 // Left names what cores still count for clients when there are none any more, "" if nothing:
 // what is counted for ever lets a later client have less.
 func (s *SimBroker) Left() string {
 	for _, c := range s.b.cores {
-		free := 0
+		free := c.comingFree()
 		for t := c.fetches.free; t != nil; t = t.next {
 			free++
 		}

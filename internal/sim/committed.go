@@ -24,4 +24,5 @@ var Committed = []struct {
 	{"security", 69, "a journal that had taken over one file as large as its limit let producers wait for ever"},
 	{"broker", 470, "the model's client changed to TV2 without a new epoch"},
 	{"broker", 767, "the model did not expect that a client which reads nothing for ten seconds is closed"},
+	{"security", 989, "the model took a fetch for lost whose last part lay in the queue of an idle core"},
 }
