@@ -243,6 +243,7 @@ func FuzzBatch(f *testing.F) {
 func FuzzRecords(f *testing.F) {
 	v := build(f, Options{}, someRecords(rand.New(rand.NewPCG(9, 8)), 4))
 	f.Add([]byte(v.RecordBytes()), int32(4))
+	f.Add([]byte{}, int32(-30))
 	f.Fuzz(func(t *testing.T, plain []byte, count int32) {
 		v := make(View, HeaderSize)
 		binary.BigEndian.PutUint32(v[posCount:], uint32(count))
@@ -255,13 +256,19 @@ func FuzzRecords(f *testing.F) {
 				t.Fatal("headers")
 			}
 		}
-		if it.Err() == nil && dense && !plainFits(plain, max(count, 0)) {
+		if count < 0 { // Validate refuses the header, and walks nothing
+			if it.Err() == nil {
+				t.Fatalf("%d records are read", count)
+			}
+			return
+		}
+		if it.Err() == nil && dense && !plainFits(plain, count) {
 			t.Fatal("good records do not fit")
 		}
-		if _, ok := walk(plain, max(count, 0)); ok != (it.Err() == nil && dense) {
+		if _, ok := walk(plain, count); ok != (it.Err() == nil && dense) {
 			t.Fatalf("walk says %v, the decoder %v, offsets in order %v", ok, it.Err(), dense)
 		}
-		if it.Err() == nil && (size != len(plain) || n != max(int(count), 0)) {
+		if it.Err() == nil && (size != len(plain) || n != int(count)) {
 			t.Fatalf("%d records of %d bytes in %d", n, size, len(plain))
 		}
 	})
