@@ -241,7 +241,7 @@ func (s *State) decodeEntry(b []byte, size int) (rest []byte, err error) {
 	e := &s.entries[i]
 	e.seen, e.txnStart = int64(order.Uint64(b[22:])), int64(order.Uint64(b[30:]))
 	if last := s.open.last; e.txnStart < -1 || e.txnStart >= s.end ||
-		e.txnStart >= 0 && last != 0 && e.txnStart <= s.entries[last-1].txnStart { // I6
+		last != 0 && e.txnStart <= s.entries[last-1].txnStart { // I6; and those without a transaction come first
 		return nil, ErrDamaged
 	}
 	s.push(i)
