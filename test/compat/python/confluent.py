@@ -113,24 +113,24 @@ def rebalance(strategy):
                               heartbeat_interval_ms=500,
                               partition_assignment_strategy=strategy)
             self.c.subscribe([topic])
-            self.owned, self.refused = set(), False
+            self.owned = set()
 
         def poll(self):
             got = []
             for m in self.c.consume(100, timeout=0.2):
                 check(not m.error(), str(m.error()))
                 got.append(m.value())
-            if got or self.refused:
-                self.refused = not committed(self.c)
             self.owned = {tp.partition for tp in self.c.assignment()}  # only from this thread
             return got
+
+        def commit(self):
+            return committed(self.c)
 
         def assignment(self):
             return self.owned
 
         def close(self):
             self.c.close()
-            check(not self.refused, "a commit was still refused when the group had settled")
 
     def produce(topic, partition, value):
         if topic is None:

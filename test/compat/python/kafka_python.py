@@ -77,7 +77,7 @@ def rebalance():
             self.c = consumer(group_id=f"{PREFIX}-balance", session_timeout_ms=10000,
                               heartbeat_interval_ms=500)
             self.c.subscribe([f"{PREFIX}.balance"])
-            self.owned, self.since, self.refused = set(), time.monotonic(), False
+            self.owned, self.since = set(), time.monotonic()
 
         def poll(self):
             # 3.0.12 forgets that it has joined when the topic's metadata came late and poll returned
@@ -87,16 +87,16 @@ def rebalance():
                 self.join()
             got = [r.value for rs in self.c.poll(timeout_ms=200).values() for r in rs]
             self.owned = {tp.partition for tp in self.c.assignment()}
-            if got or self.refused:
-                self.refused = not committed(self.c)
             return got
+
+        def commit(self):
+            return committed(self.c)
 
         def assignment(self):
             return self.owned
 
         def close(self):
             self.c.close()
-            check(not self.refused, "a commit was still refused when the group had settled")
 
     def produce(topic, partition, value):
         if topic is None:

@@ -139,7 +139,8 @@ def balance(join, produce, topic, partitions):
     """Two members of one group: the partitions split, one leaves, nothing is lost.
 
     join(name) returns a Member: poll() -> list of values, assignment() -> set of partitions,
-    close(). produce(topic, partition, value) and then produce(None, 0, None) to flush.
+    commit() -> False if a rebalance came between, close().
+    produce(topic, partition, value) and then produce(None, 0, None) to flush.
     """
     seen, lock, written = set(), threading.Lock(), set()
     stamp = time.time_ns()  # what an earlier case left in the topic must not count as read
@@ -156,13 +157,20 @@ def balance(join, produce, topic, partitions):
                 # Also after a failure: a cooperative consumer of librdkafka that is left to the garbage
                 # collector never ends, and takes the case that runs then with it.
                 with contextlib.closing(self.member):
-                    while not self.stop.is_set():
-                        values = self.member.poll()
-                        with lock:
-                            seen.update(values)
+                    self.consume()
             except BaseException as e:
                 traceback.print_exc()
                 self.error = e
+
+        def consume(self):
+            refused = False
+            while not self.stop.is_set():
+                values = self.member.poll()
+                if values or refused:
+                    refused = not self.member.commit()
+                with lock:
+                    seen.update(values)
+            check(not refused, "a commit was still refused when the group had settled")
 
         def parts(self):
             if self.error:
