@@ -3,7 +3,6 @@
 import asyncio
 import os
 import time
-from contextlib import suppress
 
 import aiokafka
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListener, TopicPartition
@@ -75,6 +74,7 @@ async def foreign(name):
 async def rebalance():
     topic, everything = f"{PREFIX}.balance", set(range(6))
     seen, written = set(), set()
+    refused = set()  # consumers whose last commit met a rebalance
 
     async def join():
         c = consumer(topic, group_id=f"{PREFIX}-balance", session_timeout_ms=10000,
@@ -84,14 +84,18 @@ async def rebalance():
         async def loop():
             while True:
                 got = await c.getmany(timeout_ms=200)
-                if got:
-                    seen.update(r.value for rs in got.values() for r in rs)
-                    with suppress(CommitFailedError):  # a rebalance came between: the records come again
+                if got or c in refused:
+                    try:
                         await c.commit()
+                        refused.discard(c)
+                    except CommitFailedError:
+                        refused.add(c)
+                    seen.update(r.value for rs in got.values() for r in rs)
 
         return c, asyncio.create_task(loop())
 
     async def leave(member):
+        await eventually("its commit is taken", lambda: member[0] not in refused)
         member[1].cancel()
         try:
             await member[1]
