@@ -31,6 +31,8 @@ const (
 	// OpRecv receives into Mem. Res = bytes, 0 at end of stream. WaitAll: complete
 	// only when Mem is full, or the stream ends or breaks (then Res is what came).
 	// Drained says that there is likely nothing yet, so that it need not be tried at once.
+	// Small says that this receive and the next ones will likely get SmallMost bytes at most. The ring may
+	// then read a little ahead, and a later receive may end with those bytes alone, also with WaitAll.
 	OpRecv
 	// OpPoll waits until Fd is readable or closed; holds no memory. Res = poll mask.
 	OpPoll
@@ -54,7 +56,7 @@ const (
 	// OpShutdown shuts both directions of a socket down; ends its pending ops. Abort: the
 	// peer gets a reset, and the kernel gives back what it has not acknowledged.
 	OpShutdown
-	// OpCancel cancels the op whose tag is Target; that op completes with -ECANCELED or
+	// OpCancel cancels the op on Fd whose tag is Target; that op completes with -ECANCELED or
 	// its own result. Res = 0, -ENOENT or -EALREADY. A send with ZeroCopy is not found: a
 	// shutdown ends it.
 	OpCancel
@@ -73,7 +75,11 @@ const (
 	Abort                       // see OpShutdown
 	Drained                     // see OpRecv
 	Continued                   // for OpSend: another one follows at once, so a last packet that is not full may wait
+	Small                       // see OpRecv
 )
+
+// SmallMost is up to how many bytes a receive counts as Small.
+const SmallMost = 1 << 10
 
 // Vec is one piece of a gathered send or write: off-heap address and length,
 // laid out as struct iovec.

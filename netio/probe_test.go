@@ -187,6 +187,8 @@ func TestKernelLayouts(t *testing.T) {
 		"msghdr.iovlen":        {unsafe.Offsetof(m.iovlen), unsafe.Offsetof(km.Iovlen)},
 		"msghdr.control":       {unsafe.Offsetof(m.control), unsafe.Offsetof(km.Control)},
 		"msghdr.flags":         {unsafe.Offsetof(m.flags), unsafe.Offsetof(km.Flags)},
+		"sizeof buf":           {unsafe.Sizeof(providedEntry{}), 16},
+		"sizeof buf_reg":       {unsafe.Sizeof(providedRing{}), 40},
 		"sizeof getevents_arg": {unsafe.Sizeof(w), 24},
 		"getevents_arg.ts":     {unsafe.Offsetof(w.ts), 16},
 	} {

@@ -102,14 +102,14 @@ func (s *stream) next(rnd *rand.Rand, ops []Op) []Op {
 	case s.recving == 0 && !s.polling:
 		s.recving = 1 + rnd.IntN(1<<(1+rnd.IntN(18)))
 		ops = append(ops, Op{Kind: OpRecv, Fd: *s.b, Tag: MakeTag(kRecv, 0, s.id),
-			Flags: Flags(rnd.IntN(2)) * WaitAll, Mem: s.in[:s.recving]})
+			Flags: []Flags{0, WaitAll, Small, Small * Flags(s.id%2)}[rnd.IntN(4)], Mem: s.in[:s.recving]})
 	case !s.cancels && rnd.IntN(8) == 0:
 		s.cancels = true
 		target := MakeTag(kRecv, 0, s.id)
 		if s.polling {
 			target = MakeTag(kPoll, 0, s.id)
 		}
-		ops = append(ops, Op{Kind: OpCancel, Target: target})
+		ops = append(ops, Op{Kind: OpCancel, Fd: *s.b, Target: target})
 	}
 	return ops
 }

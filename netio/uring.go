@@ -22,6 +22,8 @@ const (
 	tagKick   Tag = ownKind<<56 | 3<<32 // our message to another ring; slot: the peer
 	tagLoan   Tag = ownKind<<56 | 4<<32 // a send without a copy; slot: in loans
 	tagLends  Tag = ownKind<<56 | 5<<32 // the question whether the kernel has those
+
+	tagMultishot Tag = ownKind<<56 | 6<<32 // slot: in multishots
 )
 
 const (
@@ -70,6 +72,8 @@ type uring struct {
 	memory   [3]region
 	loans    loans
 	work
+
+	multishots multishots
 }
 
 // NewUring makes a ring on io_uring. It may be made on any thread: the first
@@ -113,6 +117,7 @@ func newUring(o Options, flags []uint32) (*uring, error) {
 	}
 	u.ringFd = int32(u.k.fd)
 	invariant.Check(u.k.entries == uint32(o.Entries))
+	u.multishots.work = u.multishots.buffers.register(u.k)
 	return u, nil
 }
 
@@ -189,6 +194,7 @@ func (u *uring) Reap(dst []Completion, until clock.Instant) int {
 		if !u.armed {
 			u.arm()
 		}
+		u.serveMultishots()
 		if u.mayPark(until) {
 			if u.sleep(until) {
 				until = 0 // the time is over: one last look
@@ -206,7 +212,7 @@ func (u *uring) Reap(dst []Completion, until clock.Instant) int {
 
 // mayPark tells that nothing is at hand and time is left.
 func (u *uring) mayPark(until clock.Instant) bool {
-	return u.local.Len() == 0 && u.k.ready() == 0 && u.waker.signaled.Load() == 0 && until > 0
+	return u.local.Len()+u.multishots.due.Len() == 0 && u.k.ready() == 0 && u.waker.signaled.Load() == 0 && until > 0
 }
 
 // sleep enters and waits. It returns true when until has passed.
@@ -247,6 +253,9 @@ func (u *uring) drain(dst []Completion) int {
 		switch {
 		case own(tag) == tagLoan:
 			dst[n] = u.loans.completion(c, &u.work)
+		case own(tag) == tagMultishot:
+			u.shot(c)
+			continue
 		case tag.Kind() == ownKind || tag == tagSilent:
 			u.own(tag, c.Res)
 			continue
@@ -259,7 +268,8 @@ func (u *uring) drain(dst []Completion) int {
 		n++
 	}
 	u.k.consumed(head)
-	return n
+	u.serveMultishots()
+	return n + u.local.PopInto(dst[n:])
 }
 
 // own is a tag of netio's own without its slot.
@@ -320,6 +330,9 @@ func (u *uring) Close() error {
 func (u *uring) cancelAll() error {
 	var buf [64]Completion
 	end := clock.Mono().Add(closeWait)
+	for fd := range u.multishots.byFd {
+		u.forget(int32(fd))
+	}
 	for asked := false; u.inflight > 0; {
 		if !asked {
 			if e, _ := u.k.slot(); e != nil {
@@ -348,6 +361,8 @@ func (u *uring) release(settled bool) {
 		u.k = nil
 	}
 	u.waker.close()
+	u.multishots.buffers.memory.unmap()
+	u.multishots = multishots{}
 	for i, m := range u.memory {
 		if i > 0 || settled {
 			m.unmap()

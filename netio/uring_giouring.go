@@ -31,6 +31,7 @@ const (
 	registerRestrictions = giouring.RegisterRestrictions
 	registerRingFDs      = giouring.RegisterRingFDs
 	unregisterRingFDs    = giouring.UnregisterRingFDs
+	registerProvided     = giouring.RegisterPbufRing
 
 	// kernelWorkers bounds the threads that the kernel makes for ops of a ring that block. By
 	// itself it would take as many as the process may have.
@@ -42,6 +43,7 @@ const (
 	cancelAny = giouring.AsyncCancelAny
 
 	acceptMultishot = giouring.AcceptMultishot
+	recvMultishot   = giouring.RecvMultishot
 	recvPollFirst   = giouring.RecvsendPollFirst
 	fsyncDatasync   = giouring.FsyncDatasync
 
@@ -51,6 +53,10 @@ const (
 	cqeMore        = giouring.CQEFMore
 	cqeFreed       = giouring.CQEFNotif
 	sqeSkipSuccess = giouring.SqeCQESkipSuccess
+
+	sqeProvided      = giouring.SqeBufferSelect
+	cqeProvided      = giouring.CQEFBuffer
+	cqeProvidedShift = giouring.CQEBufferShift
 )
 
 // The ring's opcodes that are in use.

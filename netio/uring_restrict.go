@@ -23,7 +23,7 @@ const (
 // restrict takes from a ring that is not enabled yet all that this package does not use, for good: seccomp does not
 // see what goes through a ring, which could else open files and make connections.
 func (k *kring) restrict(codes []uint8) unix.Errno {
-	list := []restriction{{kind: allowFlags, value: sqeSkipSuccess}}
+	list := []restriction{{kind: allowFlags, value: sqeSkipSuccess | sqeProvided}}
 	for _, call := range []uint32{registerRingFDs, unregisterRingFDs, registerMaxWorkers} {
 		list = append(list, restriction{kind: allowRegister, value: uint8(call)})
 	}

@@ -22,6 +22,12 @@ func (u *uring) stage(op *Op) bool {
 		return u.wakePeer(op)
 	case OpClose:
 		return u.stageClose(op)
+	case OpRecv, OpPoll:
+		return u.stageReceive(op)
+	case OpCancel:
+		if u.cancelWaiting(op) {
+			return true
+		}
 	case OpSend:
 		if op.Flags&WaitAll == 0 && u.o.hasMapped(pieces(op.Vec)) {
 			return u.sendMapped(op)
@@ -181,6 +187,7 @@ func (u *uring) stageClose(op *Op) bool {
 	if u.k.room() < 2 {
 		return false
 	}
+	u.forget(op.Fd)
 	c, _ := u.k.slot()
 	c.OpCode, c.Fd = codeCancel, op.Fd
 	c.OpcodeFlags = cancelFd | cancelAll

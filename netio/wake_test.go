@@ -214,9 +214,11 @@ func TestNoAllocation(t *testing.T) {
 		vec := vecOf(m[:100], m[200:300], m[400:500])
 		ops := make([]Op, 0, 16)
 		var buf [16]Completion
+		turns := 0
 		turn := func() {
+			turns++
 			ops = append(ops[:0],
-				Op{Kind: OpRecv, Fd: *b, Tag: 1, Mem: m[8192:16384]},
+				Op{Kind: OpRecv, Flags: Small * Flags(turns/3%2), Fd: *b, Tag: 1, Mem: m[8192:16384]},
 				Op{Kind: OpWake, Tag: 2},
 				Op{Kind: OpWrite, Fd: *fd, Flags: Dsync, Tag: 3, Mem: m[:512]},
 				Op{Kind: OpWrite, Fd: *fd, Tag: 4, Vec: vec},

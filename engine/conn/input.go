@@ -18,6 +18,8 @@ const (
 	// waitAllMost bounds that, and less for a slow sender, so that it shows that it goes on.
 	waitAllFrom = 16 << 10
 	waitAllMost = 1 << 20
+	// smallFrom is after how many small receives in a row more of them are expected.
+	smallFrom = 8
 	// quiet is how long a connection holds its receive buffer without traffic.
 	quiet = clock.Instant(1_000_000_000)
 	// retryPause is how long connections that wait for memory or storage are left alone after
@@ -41,6 +43,7 @@ const (
 type input struct {
 	op       inputOp
 	producer bool // it has sent Produce: not read while storage is behind
+	small    int8 // receives in a row that were, up to smallFrom
 
 	buf    *arena.Buf
 	rd, wr int
@@ -97,6 +100,9 @@ func (s *Set) Read(cn *Conn, behind bool) (ended bool) {
 		op.Mem = op.Mem[:in.frame]
 	} else if in.wr == in.rd && cn.due.count() == 1 {
 		op.Flags = netio.Drained // its client likely waits for the answer
+	}
+	if in.small == smallFrom && cn.pipelined == 0 && op.Flags&netio.WaitAll == 0 {
+		op.Flags |= netio.Small
 	}
 	if cn.tls != nil {
 		s.readSealed(cn, op)
@@ -164,6 +170,9 @@ func (s *Set) took(cn *Conn, n int) {
 		in.piece = waitAllFrom
 	} else if n == in.piece && in.piece < waitAllMost {
 		in.piece *= 2
+	}
+	if in.small = min(in.small+1, smallFrom); n > netio.SmallMost {
+		in.small = 0
 	}
 	cn.lastUsed = s.now
 	cn.large.came += n

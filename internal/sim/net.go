@@ -38,6 +38,8 @@ type socket struct {
 	recv *flight
 	send *flight
 
+	ahead bool // the last receive had netio.Small: this one may end early
+
 	lends lending
 	lent  []*flight
 }
@@ -333,11 +335,11 @@ func (n *Net) receive(s *socket, f *flight) {
 		c.push()
 	}
 	ended := len(s.in) == 0 && (s.eof || s.shut)
-	if f.op.Flags&netio.WaitAll != 0 && f.sent < len(f.op.Mem) && !ended {
+	if f.op.Flags&netio.WaitAll != 0 && f.sent < len(f.op.Mem) && !ended && !s.ahead {
 		n.poke(s)
 		return
 	}
-	s.recv = nil
+	s.recv, s.ahead = nil, f.op.Flags&netio.Small != 0
 	f.end(int32(f.sent))
 }
 
