@@ -30,7 +30,7 @@ func (c *Core) produce(f *conn.Frame) {
 	t.parts = slices.Grow(t.parts, rq.Partitions) // at once: doubling leaves four times as much garbage
 	t.to, t.version, t.correlation = f.To, f.Version, f.Correlation
 	t.acks, t.timeout, t.host, t.pipelined = rq.Acks, rq.TimeoutMillis, f.Session.Host, f.Pipelined
-	t.txn = append(t.txn, rq.TransactionalID...)
+	t.txn, t.aligned = append(t.txn, rq.TransactionalID...), f.Aligned
 	if t.trace = nil; c.sampler != nil {
 		t.trace = c.trace(f)
 	}
@@ -285,7 +285,7 @@ func (c *Core) stage(part *partition, s *produceSub, p *producePart, v batch.Vie
 		v.StampLogAppendTime(c.now.Wall)
 		p.millis = c.now.Wall
 	}
-	p.base, _ = c.shard.AppendLeader(part.Log, v, part.epoch, c.now.Wall)
+	p.base = c.appendBatch(part, s, v)
 	if part.Shared() {
 		c.replicas.Appended(&part.Replica)
 	} else if s.task.pipelined {

@@ -106,6 +106,7 @@ type Config struct {
 	entropy [16]byte // of the system, see Start; nothing in a simulation
 
 	snapshotEach int64 // coord.Options.SnapshotEach, state.Options.RewriteFrom
+	alignFrom    int   // conn.Core.AlignFrom
 
 	serial bool // storage opens without goroutines: NewSimBroker
 	// Version is the program's, for logs and metrics.

@@ -23,6 +23,7 @@ type produceTask struct {
 	timeout     int32 // ms
 	correlation int32
 	rx          *arena.Buf // the request's bytes, held while other cores read them
+	aligned     *arena.Buf // as its frame's; valid as long as those bytes
 	names       []byte     // copies of topic names, for the answer
 	txn         []byte     // transactional id, if there is one
 	topics      []produceTopic

@@ -28,7 +28,7 @@ type SimHooks struct {
 // NewSimBroker opens the data directory and builds the cores, as Start does. The first
 // turns install the image and accept connections.
 func NewSimBroker(cfg Config, open OpenQuorum, s SimHooks) (*SimBroker, error) {
-	cfg.serial, cfg.snapshotEach = true, 512
+	cfg.serial, cfg.snapshotEach, cfg.alignFrom = true, 512, 2048
 	b := &Broker{
 		cfg: cfg, started: time.Now(), fatal: make(chan error, 1), bound: s.Bound, fds: s.Fds,
 		ready: make(chan struct{}), jobs: newJobPool(0),

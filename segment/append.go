@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"millrace/internal/arena"
 	"millrace/internal/invariant"
 	"millrace/protocol/batch"
 	"millrace/segment/journal"
@@ -15,7 +16,7 @@ import (
 func (s *Shard) AppendLeader(l *Log, v batch.View, epoch int32, now int64) (base int64, seq Seq) {
 	base = l.marks.End
 	v.Stamp(base, epoch) // outside the CRC range: nothing to rehash
-	return base, s.append(l, v, now)
+	return base, s.append(l, v, nil, now)
 }
 
 // AppendReplica stages one batch as its leader has it, offsets and epoch included. It follows
@@ -25,10 +26,11 @@ func (s *Shard) AppendLeader(l *Log, v batch.View, epoch int32, now int64) (base
 //hot:noalloc
 func (s *Shard) AppendReplica(l *Log, v batch.View, gap bool, now int64) Seq {
 	invariant.Check(v.BaseOffset() == l.marks.End || gap && v.BaseOffset() > l.marks.End) // I2
-	return s.append(l, v, now)
+	return s.append(l, v, nil, now)
 }
 
-func (s *Shard) append(l *Log, v batch.View, now int64) Seq {
+// append: in is nil, or as for AppendReceived.
+func (s *Shard) append(l *Log, v batch.View, in *arena.Buf, now int64) Seq {
 	invariant.Check(l.host == s && !l.dropped && !s.frozen(l))
 	g := l.roomFor(v, now)
 	e := journal.Entry{
@@ -36,9 +38,9 @@ func (s *Shard) append(l *Log, v batch.View, now int64) Seq {
 		Gap: v.BaseOffset() > l.marks.End, Segment: g.base, Pos: uint32(g.size), Version: uint16(l.version),
 	}
 	abs := l.tail.end
-	l.take(g, v, now)
+	l.take(g, v, in, now)
 	seq := s.j.Append(&l.journal, &e, v, abs, l.marks.End)
-	if l.flushable() {
+	if l.flushable(s.eager()) {
 		s.queueFlush(l)
 	}
 	return seq

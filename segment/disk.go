@@ -62,7 +62,7 @@ func (op *opening) finishLogs() error {
 					s.markDirty(g) // to be trimmed by the first checkpoint
 				}
 			}
-			if l.flushable() {
+			if l.flushable(eagerFlush) {
 				s.flushTo(l, l.goalAbs)
 			}
 		}

@@ -12,7 +12,8 @@
 // Data out: extents of the hot tail, or of what was read back from segment files (segment/readcache),
 // which are written from the tail later and in large pieces. Formats: docs/FORMATS.md.
 //
-// A large batch is copied once: the journal write gathers the tail's own blocks.
+// A large batch is copied once: the journal write gathers the tail's own blocks. One that was received aligned is
+// not copied at all (align.go).
 //
 // A checkpoint writes out what the tails hold, notes every log in a checkpoint file, and
 // by this gives old journal files back. What does not fill a 4 KiB block stays in

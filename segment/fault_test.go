@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/segment/partdir"
@@ -443,7 +445,11 @@ func realIO(io IO) int32 {
 	case IORead:
 		n, err = syscall.Pread(int(io.Fd), io.Mem, io.Off)
 	case IOWrite:
-		n, err = syscall.Pwrite(int(io.Fd), io.Mem, io.Off)
+		if io.Vec == nil {
+			n, err = syscall.Pwrite(int(io.Fd), io.Mem, io.Off)
+		} else {
+			n, err = unix.Pwritev(int(io.Fd), io.Vec, io.Off)
+		}
 	case IOSync:
 		err = syscall.Fdatasync(int(io.Fd))
 		n = 1

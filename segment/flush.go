@@ -30,10 +30,12 @@ import (
 type flusher struct {
 	queue  queue.Queue[*Log]
 	flying int
-	bytes  int    // of those
-	most   int    // that may fly now
-	room   int    // bytes of them
-	piece  int    // bytes of one write
+	bytes  int // of those
+	most   int // that may fly now
+	room   int // bytes of them
+	piece  int // bytes of one write
+	large  int // and what they may be when there is much to do
+	writes spare.Structs[segWrite]
 	beside uint64 // the newest commit when the last one was sent
 
 	many    bool // small logs wait: they go in batches
@@ -52,6 +54,7 @@ const (
 	// the journal waits for them.
 	calmPiece      = 128 << 10
 	busyPiece      = 1 << 20
+	largestPiece   = 4 << 20 // beside commits that are half as large
 	commitsInPiece = 4
 	busyDebt       = 32 << 20
 	fewFlushing    = 2
@@ -63,15 +66,27 @@ const (
 	manyLogs = 4
 	// eagerFlush is how much of a log may wait before it is written without a checkpoint.
 	eagerFlush = 512 << 10
+	// gatheredChunks is how many chunks of all logs may wait for more, to be written in larger pieces.
+	gatheredChunks = 96
+	// writeChunks bounds the chunks of one write.
+	writeChunks = 64
 	// firstAlloc and maxAllocStep bound how far ahead a segment file is allocated.
 	firstAlloc   = 64 << 10
 	maxAllocStep = 64 << 20
 )
 
-// flushable says whether enough whole chunks wait.
-func (l *Log) flushable() bool {
+// flushable says whether so many bytes wait in whole chunks.
+func (l *Log) flushable(least int) bool {
 	c := l.tail.last()
-	return c != nil && c.abs-l.goalAbs >= eagerFlush
+	return c != nil && c.abs-l.goalAbs >= int64(least)
+}
+
+// eager is how much of a log may wait now before it is written without a checkpoint.
+func (s *Shard) eager() int {
+	if s.mem.exist-s.mem.count >= gatheredChunks {
+		return eagerFlush
+	}
+	return max(eagerFlush, s.fl.large-maxChunk) // with the chunk that goes beyond it they are one write
 }
 
 // queueFlush wants what is in the log's full chunks written.
@@ -113,6 +128,7 @@ func (s *Shard) flush(out *Effects) {
 	}
 	f := &s.fl
 	total, used := s.j.Size()
+	f.large = min(max(busyPiece, 2*s.j.Last().Bytes), largestPiece)
 	f.pace(total, used, s.draining || s.recovering || s.mem.pressed)
 	if f.many && f.batches == 1 && s.checkpointLags() {
 		f.batches, f.batch = fewFlushing, batchBytes
@@ -150,7 +166,7 @@ func (f *flusher) pace(total, used int64, hurry bool) {
 	if logs == 0 || debt*int64(logs)/int64(some) < busyDebt {
 		return
 	}
-	f.most, f.piece, f.room = manyFlushing, busyPiece, fewFlushing*busyPiece
+	f.most, f.piece, f.room = manyFlushing, f.large, fewFlushing*busyPiece
 	if 2*used > total {
 		f.room = maxFlushing * busyPiece
 	}
@@ -163,7 +179,7 @@ func (f *flusher) pace(total, used int64, hurry bool) {
 // alternate lets a commit wait behind one piece at most, though many logs fill theirs at the same time. Pieces grow
 // with commits, so that they keep up, and are as few as who waits for such commits hardly notices.
 func (f *flusher) alternate(c journal.Sent) {
-	f.piece = min(max(calmPiece, commitsInPiece*c.Bytes), busyPiece)
+	f.piece = min(max(calmPiece, commitsInPiece*c.Bytes), f.large)
 	if c.Flying && c.Sequence == f.beside {
 		f.most = 0
 	}
@@ -189,40 +205,65 @@ func (l *Log) due(c *chunk) (to int, due bool) {
 	return to, l.fault == nil && c.abs < l.goalAbs && c.flying <= 0 && to > c.flushed && !c.seg.absent
 }
 
+// segWrite is one write to a segment's file, of chunks that follow each other.
+type segWrite struct {
+	chunks []*chunk
+	vec    [][]byte
+}
+
 // flushLog sends what is ready of one log. False: there is more, but no room.
 func (s *Shard) flushLog(l *Log, out *Effects) bool {
 	live := l.tail.live()
 	for i := max(chunkOf(live, l.flushedAbs), 0); i < len(live); i++ {
 		c := live[i]
-		to, due := l.due(c)
-		if !due {
+		if _, due := l.due(c); !due {
 			continue
 		}
 		if !s.fl.free() {
 			return false
 		}
-		to = min(to, c.flushed+s.fl.piece)
-		end := c.pos + ceil(int64(to))
-		if c.seg.fd.f == nil || c.seg.alloc < end {
-			s.prepare(c.seg, end)
+		n, end := l.piece(live[i:], s.fl.piece)
+		if c.seg.fd.f == nil || c.seg.alloc < ceil(end) {
+			s.prepare(c.seg, ceil(end))
 			return true // queued again when the file is there
 		}
-		s.flushChunk(c, to, out)
+		s.flushChunks(live[i:i+n], end, out)
 	}
 	return true
 }
 
-func (s *Shard) flushChunk(c *chunk, to int, out *Effects) {
-	g := c.seg
-	c.flying = to - c.flushed
+// piece is how many chunks one write of at most so many bytes takes, the first of which is due, and where in their
+// segment it ends. Only the first may be too large, and is written in parts.
+func (l *Log) piece(chunks []*chunk, most int) (n int, end int64) {
+	first := chunks[0]
+	limit := first.pos + int64(first.flushed+most)
+	end = min(first.pos+int64(first.ready()), limit)
+	for n = 1; n < min(len(chunks), writeChunks); n++ {
+		c := chunks[n]
+		to, due := l.due(c)
+		if !due || c.seg != first.seg || c.pos+int64(c.flushed) != end || c.pos+int64(to) > limit {
+			break
+		}
+		end = c.pos + int64(to)
+	}
+	return n, end
+}
+
+func (s *Shard) flushChunks(chunks []*chunk, end int64, out *Effects) {
+	w, g := s.fl.writes.Get(), chunks[0].seg
+	w.chunks = append(w.chunks, chunks...)
+	for _, c := range chunks {
+		to := min(c.ready(), int(end-c.pos))
+		c.flying = to - c.flushed
+		s.fl.flying++
+		s.fl.bytes += c.flying
+		w.vec = append(w.vec, c.mem[c.flushed:ceil(int64(to))])
+	}
 	s.files.pin(g)
-	s.fl.flying++
 	s.fl.beside = s.j.Sequence()
-	s.fl.bytes += c.flying
-	id := s.newOp(op{kind: opFlush, chunk: c})
 	out.IO = append(out.IO, IO{
-		ID: id, Kind: IOWrite, Fd: g.fd.f.Fd(), Off: c.pos + int64(c.flushed),
-		Mem: c.mem[c.flushed:ceil(int64(to))],
+		ID: s.newOp(op{kind: opFlush, write: w}), Kind: IOWrite, Fd: g.fd.f.Fd(),
+		Off: chunks[0].pos + int64(chunks[0].flushed), Vec: w.vec,
 	})
 }
 
@@ -271,10 +312,21 @@ func (s *Shard) prepared(g *seg, p preparedFile) {
 }
 
 // flushDone is the completion of a segment write.
-func (s *Shard) flushDone(c *chunk, res int32) {
-	g := c.seg
-	s.pieceDone(c, res)
+func (s *Shard) flushDone(w *segWrite, res int32) {
+	g := w.chunks[0].seg
+	for i, c := range w.chunks {
+		s.pieceDone(c, res)
+		if res > 0 {
+			if res -= int32(len(w.vec[i])); res <= 0 {
+				res = -int32(syscall.EAGAIN) // short: the others go again
+			}
+		}
+	}
 	s.files.unpin(g)
+	clear(w.chunks)
+	clear(w.vec)
+	w.chunks, w.vec = w.chunks[:0], w.vec[:0]
+	s.fl.writes.Put(w)
 }
 
 func (s *Shard) pieceDone(c *chunk, res int32) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sort"
 
+	"millrace/internal/arena"
 	"millrace/internal/invariant"
 	"millrace/internal/mutant"
 	"millrace/protocol"
@@ -119,11 +120,13 @@ func (l *Log) active() *seg {
 
 // take puts a stamped batch behind the log's end: the same for live appends and
 // for the replay of a journal.
-func (l *Log) take(g *seg, v batch.View, now int64) {
+func (l *Log) take(g *seg, v batch.View, in *arena.Buf, now int64) {
 	base, next := v.BaseOffset(), v.NextOffset()
 	invariant.Check(base >= l.marks.End && next > base) // I2
 	g.gaps = g.gaps || base > l.marks.End
-	l.put(base, v)
+	if in == nil || !l.putUncopied(g, base, v, in) {
+		l.put(base, v)
+	}
 	size := int64(len(v))
 	if g.size == 0 {
 		g.created, g.firstMax = now, v.MaxTimestamp()

@@ -70,19 +70,17 @@ func (m *memory) newChunk(l *Log, need int, base int64) *chunk {
 		}
 		size = max(size, int(grown))
 	}
-	return m.addChunk(l, g, pos, min(size, m.largestChunk(l)), base)
+	return m.addChunk(l, g, pos, m.tailMemory(min(size, m.largestChunk(l))), base)
 }
 
-// addChunk puts a chunk of about size bytes behind the log's tail, which begins at pos of the
-// segment.
-func (m *memory) addChunk(l *Log, g *seg, pos int64, size int, base int64) *chunk {
+// addChunk puts a buffer behind the log's tail, as a chunk that begins at pos of the segment.
+func (m *memory) addChunk(l *Log, g *seg, pos int64, buf *arena.Buf, base int64) *chunk {
 	invariant.Check(pos%block == 0) // I8
 	c := m.take()
 	abs := l.tail.end
 	if prev := l.tail.last(); prev != nil {
 		abs = prev.abs + int64(prev.n)
 	}
-	buf := m.tailMemory(size)
 	*c = chunk{log: l, seg: g, buf: buf, mem: buf.Mem, pos: pos, abs: abs, first: base, marks: c.marks}
 	l.tail.push(c)
 	return c
@@ -213,16 +211,16 @@ func (m *memory) trimKept(now clock.Instant) {
 }
 
 // fit moves what a chunk holds to memory of its size. One that was made for more than its
-// segment came to have would keep it all: a log that rolls often has thousands of them.
+// segment came to have, or ended early, would keep it all: a log that rolls often has thousands of them.
 func (m *memory) fit(c *chunk) {
-	if c.flying > 0 || c.n == 0 || 2*arena.SizeFor(c.n) > len(c.mem) {
+	if c.flying > 0 || c.n == 0 || 2*arena.SizeFor(c.n) > len(c.buf.Mem) {
 		return
 	}
 	if buf := m.pool.Get(c.n); buf != nil {
 		copy(buf.Mem, c.mem[:c.n])
 		m.copied += uint64(c.n)
 		m.pool.Release(c.buf)
-		c.buf, c.mem = buf, buf.Mem
+		c.buf, c.mem = buf, buf.Mem[:ceil(int64(c.n))]
 	}
 }
 

@@ -123,9 +123,9 @@ func (r *replayer) append(l *Log, h *journal.Entry, payload []byte) (rule string
 	if err := r.makeRoom(len(payload)); err != nil {
 		return "", err
 	}
-	l.take(g, v, r.now)
+	l.take(g, v, nil, r.now)
 	l.journal.Staged = l.tail.end
-	if l.flushable() {
+	if l.flushable(eagerFlush) {
 		l.goalAbs = max(l.goalAbs, l.tail.last().abs)
 	}
 	return "", nil
@@ -168,7 +168,7 @@ func (s *Shard) settle() error {
 			return s.err
 		}
 		for _, io := range out.IO {
-			s.IODone(io.ID, writeNow(s.ops.At(io.ID).chunk.seg.fd.f, io))
+			s.IODone(io.ID, writeNow(s.ops.At(io.ID).write.chunks[0].seg.fd.f, io))
 		}
 		for _, j := range jobs {
 			s.JobDone(j.ID, j.Run())
@@ -182,12 +182,17 @@ func (s *Shard) settle() error {
 	}
 }
 
-func writeNow(f vfs.File, io IO) int32 {
-	n, err := f.WriteAt(io.Mem, io.Off)
-	if err == nil {
-		return int32(n)
+func writeNow(f vfs.File, io IO) (written int32) {
+	for _, mem := range io.Vec {
+		n, err := f.WriteAt(mem, io.Off+int64(written))
+		if err != nil {
+			return errorResult(err)
+		}
+		if written += int32(n); n < len(mem) {
+			break
+		}
 	}
-	return errorResult(err)
+	return written
 }
 
 // errorResult is an error as a completion has it.

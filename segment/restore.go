@@ -77,7 +77,8 @@ func (l *Log) restoreTail(part []byte) (rule string) {
 			g.phase = min(g.phase, phaseSealed)
 		}
 		for pos := g.written; pos < g.size; {
-			c := l.mem.addChunk(l, g, pos, int(min(g.size-pos, int64(l.mem.largestChunk(l)))), l.marks.End)
+			buf := l.mem.tailMemory(int(min(g.size-pos, int64(l.mem.largestChunk(l)))))
+			c := l.mem.addChunk(l, g, pos, buf, l.marks.End)
 			c.n = copy(c.mem, part[:min(g.size-pos, int64(len(part)))])
 			pos, part = pos+int64(c.n), part[c.n:]
 			l.tail.end += int64(c.n)

@@ -145,7 +145,7 @@ func (s *Shard) IODone(id uint32, res int32) {
 			s.committed(s.j.Synced(res))
 		}
 	case opFlush:
-		s.flushDone(o.chunk, res)
+		s.flushDone(o.write, res)
 	case opRead:
 		s.rd.done(o.fill, res)
 	}

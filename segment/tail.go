@@ -92,7 +92,7 @@ func (t *tail) shift() {
 	}
 }
 
-// put copies one whole batch behind the last one.
+// put copies one whole batch, or the beginning of one, behind the last one.
 //
 //hot:noalloc
 func (l *Log) put(base int64, b []byte) {

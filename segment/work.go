@@ -23,7 +23,7 @@ const (
 type op struct {
 	kind  opKind
 	n     int32
-	chunk *chunk
+	write *segWrite
 	fill  fill
 }
 

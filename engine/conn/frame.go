@@ -3,6 +3,7 @@ package conn
 import (
 	"encoding/binary"
 
+	"millrace/internal/arena"
 	"millrace/protocol"
 	"millrace/protocol/hot"
 )
@@ -32,6 +33,9 @@ type Frame struct {
 	Session *Session
 
 	Pipelined bool // its client has lately sent requests without waiting for answers
+
+	// Aligned is its buffer if nothing follows it there, now or later: storage may take it (Given).
+	Aligned *arena.Buf
 }
 
 // TakeFrame takes the next request of a connection that may be served now. When it gives nil,
@@ -69,7 +73,7 @@ func (s *Set) TakeFrame(cn *Conn) *Frame {
 		return nil
 	}
 	in.rd += int(4 + size)
-	in.frame = int(4 + size)
+	in.frame, in.align.asked = int(4+size), false
 	in.proven = max(in.proven, in.frame)
 	return s.admit(cn, b[4:4+size:4+size])
 }
@@ -128,7 +132,10 @@ func (s *Set) admit(cn *Conn, frame []byte) *Frame {
 	if cn.pipelined = max(cn.pipelined-1, 0); cn.due.count() > 0 {
 		cn.pipelined = pipelinedFor
 	}
-	f.Pipelined = cn.pipelined > 0
+	f.Pipelined, f.Aligned = cn.pipelined > 0, nil
+	if in := &cn.in; in.align.aligned && in.rd == in.wr && in.op == opNone {
+		f.Aligned = in.buf
+	}
 	f.Body, f.Conn, f.To = body, cn, cn.reserve(f.Key, s.now)
 	s.promised++
 	if !rule.Overlaps {

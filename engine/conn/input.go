@@ -52,6 +52,7 @@ type input struct {
 	frame  int // size of the last frame
 	proven int // size of the largest since the connection was quiet
 	piece  int // the most that one receive waits for
+	align  alignment
 }
 
 func (in *input) bytes() []byte {
@@ -90,20 +91,7 @@ func (s *Set) Read(cn *Conn, behind bool) (ended bool) {
 		}
 		return false
 	}
-	op := netio.Op{Kind: netio.OpRecv, Fd: cn.fd, Tag: cn.tag(TagRecv), Mem: in.buf.Mem[in.wr:]}
-	if missing := in.need - (in.wr - in.rd); in.need > 0 && missing >= waitAllFrom {
-		op.Mem = op.Mem[:min(missing, len(op.Mem), in.piece)]
-		op.Flags = netio.WaitAll
-	} else if in.wr == 0 && in.frame > waitAllFrom && in.frame < len(op.Mem) {
-		// The next large frame is likely as large as the last one. With no more of the
-		// stream than that behind it, what follows need not be moved to make room.
-		op.Mem = op.Mem[:in.frame]
-	} else if in.wr == in.rd && cn.due.count() == 1 {
-		op.Flags = netio.Drained // its client likely waits for the answer
-	}
-	if in.small == smallFrom && cn.pipelined == 0 && op.Flags&netio.WaitAll == 0 {
-		op.Flags |= netio.Small
-	}
+	op := s.receive(cn)
 	if cn.tls != nil {
 		s.readSealed(cn, op)
 		return false
@@ -111,6 +99,29 @@ func (s *Set) Read(cn *Conn, behind bool) (ended bool) {
 	in.op = opRecv
 	s.op(op)
 	return false
+}
+
+// receive is the op for a connection that has room.
+func (s *Set) receive(cn *Conn) netio.Op {
+	in := &cn.in
+	op := netio.Op{Kind: netio.OpRecv, Fd: cn.fd, Tag: cn.tag(TagRecv), Mem: in.buf.Mem[in.wr:]}
+	switch missing := in.need - (in.wr - in.rd); {
+	case in.need > 0 && missing >= waitAllFrom, in.align.aligned && missing > 0:
+		op.Mem, op.Flags = op.Mem[:min(missing, len(op.Mem), in.piece)], netio.WaitAll
+		return op
+	case s.wantsHead(in):
+		op.Mem = op.Mem[:min(frameHead, len(op.Mem))]
+	case in.wr == 0 && in.frame > waitAllFrom && in.frame < len(op.Mem):
+		// The next large frame is likely as large as the last one. With no more of the
+		// stream than that behind it, what follows need not be moved to make room.
+		op.Mem = op.Mem[:in.frame]
+	case in.wr == in.rd && cn.due.count() == 1:
+		op.Flags = netio.Drained // its client likely waits for the answer
+	}
+	if in.small == smallFrom && cn.pipelined == 0 {
+		op.Flags |= netio.Small
+	}
+	return op
 }
 
 // endWhenAnswered ends a connection whose client sends no more. What it asked before is
@@ -207,6 +218,11 @@ func (s *Set) poll(cn *Conn) {
 // makeRoom sees to a receive buffer with space behind wr.
 func (s *Set) makeRoom(cn *Conn) bool {
 	in := &cn.in
+	if in.align.aligned && in.wr == in.rd {
+		s.leaveAligned(cn)
+	} else if in.need >= s.core.AlignFrom && !in.align.asked {
+		s.align(cn)
+	}
 	have := in.wr - in.rd
 	want := max(in.need, have+1, 4)
 	if in.buf != nil {
@@ -253,7 +269,7 @@ func (s *Set) changeInput(cn *Conn, have int) bool {
 func (s *Set) dropInput(cn *Conn) {
 	if in := &cn.in; in.buf != nil {
 		s.Release(in.buf)
-		in.buf, in.rd, in.wr = nil, 0, 0
+		in.buf, in.rd, in.wr, in.align.aligned = nil, 0, 0, false
 		if cn.guest.In() {
 			s.guests.hold(cn, 0)
 		}

@@ -147,12 +147,19 @@ func (s *Set) growInput(cn *Conn, n int) bool {
 // Release gives one reference to a receive buffer back.
 func (s *Set) Release(b *arena.Buf) {
 	if b.Refs() == 1 {
-		if b.Mark == markLarge {
-			s.large.held -= int64(len(b.Mem))
-			s.large.freed = true
-		} else if b.Mark != markGuest {
-			s.received -= int64(len(b.Mem))
-		}
+		s.discount(b)
 	}
 	s.core.Pool.Release(b)
+}
+
+// discount takes a receive buffer out of the books.
+func (s *Set) discount(b *arena.Buf) {
+	switch b.Mark {
+	case markLarge:
+		s.large.held -= int64(len(b.Mem))
+		s.large.freed = true
+	case markGuest, markGiven:
+	default:
+		s.received -= int64(len(b.Mem))
+	}
 }

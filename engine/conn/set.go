@@ -26,7 +26,7 @@ const (
 
 var tagNobody = netio.MakeTag(tagConn, 0, 0)
 
-// Core is what connections need of their core. Nothing of it is called on the hot path.
+// Core is what connections need of their core. Nothing of it is called for a small request.
 type Core struct {
 	Pool  *arena.Pool
 	Stats *status.Core
@@ -39,6 +39,11 @@ type Core struct {
 	MemoryBytes int64 // memory.bytes, for the log
 
 	LoginTimeout time.Duration // connections.max.unauthenticated.ms
+
+	// Align is asked about frames of AlignFrom bytes and more: where in a page one with this head and size (both
+	// without the prefix) should begin, so that storage can take its buffer.
+	Align     func(head []byte, size int) (at int, ok bool)
+	AlignFrom int
 
 	Yield func(n int) bool // has storage give up memory that it only keeps for readers
 	Short func() bool      // memory is short on some core

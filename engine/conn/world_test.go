@@ -72,6 +72,7 @@ func newWorld(t testing.TB, budget int64) *world {
 		Pool: arena.New(budget), Stats: &status.Core{APIs: make([]status.API, protocol.KeyCount)},
 		Ops: &w.ops, Rules: rules,
 		RequestMax: 100 << 20, IdleMillis: 600_000, StallMillis: 30_000, MemoryBytes: budget,
+		AlignFrom: 2 * inputMin, Align: func(_ []byte, size int) (int, bool) { return size, size%3 > 0 },
 		Yield: func(int) bool { return false }, Short: func() bool { return w.s.Tight() }, Gone: func(string, int32) {},
 		After: func(at clock.Instant, fn func()) { w.timers = append(w.timers, timer{at, fn}) },
 		Note:  func(_, _, why string, _ ...any) { w.notes = append(w.notes, why) },

@@ -1,6 +1,10 @@
 package arena
 
-import "millrace/internal/invariant"
+import (
+	"unsafe"
+
+	"millrace/internal/invariant"
+)
 
 // Buf is one piece of off-heap memory, held by count. Only the owning core may
 // touch the count.
@@ -43,6 +47,12 @@ func (b *Buf) Size() int {
 		return 0
 	}
 	return len(b.Mem)
+}
+
+// Offset is where mem begins in the buffer. False: it is no part of it.
+func (b *Buf) Offset(mem []byte) (int, bool) {
+	at := uintptr(unsafe.Pointer(unsafe.SliceData(mem))) - uintptr(unsafe.Pointer(unsafe.SliceData(b.Mem)))
+	return int(at), at < uintptr(len(b.Mem)) && len(mem) <= len(b.Mem)-int(at)
 }
 
 // Refs is the number of references now.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"millrace/internal/arena"
@@ -165,25 +166,49 @@ func (s *store) newItem(p *part, cl *client, now clock.Now) *item {
 	return it
 }
 
+// hand gives a batch to the shard, in memory that is used again afterwards unless the log has taken it. It returns a
+// copy of the batch as it was stamped.
+func (c *shardCore) hand(p *part, raw []byte, now clock.Now) (base int64, stamped []byte) {
+	s := c.s
+	var in *arena.Buf
+	at, aligns := p.log.Alignment(len(raw))
+	// The buffer must not take what Admit has seen.
+	if size := arena.SizeFor(len(raw) + 2*arena.MinSize); aligns && s.rng.IntN(3) == 0 && c.shard.Yield(4*size) {
+		in = c.pool.Get(size)
+	}
+	mem, taken := slices.Clone(raw), false
+	if in == nil {
+		base, _ = c.shard.AppendLeader(p.log, batch.View(mem), int32(s.life), now.Wall)
+	} else {
+		defer c.pool.Release(in)
+		mem = in.Mem[at+s.rng.IntN(8)/7:][:len(raw)] // now and then the log has grown meanwhile
+		copy(mem, raw)
+		base, taken = c.shard.AppendReceived(p.log, batch.View(mem), in, int32(s.life), now.Wall)
+	}
+	if stamped = slices.Clone(mem); taken {
+		s.w.Tally[Uncopied]++
+	} else {
+		clear(mem)
+	}
+	return base, stamped
+}
+
 // put appends an item and waits for its acknowledgement.
 func (c *shardCore) put(p *part, cl *client, it *item, now clock.Now) {
 	s := c.s
-	mem := append([]byte(nil), it.raw...) // the request's memory, used again afterwards
 	want := p.log.Marks().End
-	base, seq := c.shard.AppendLeader(p.log, batch.View(mem), int32(s.life), now.Wall)
+	base, mem := c.hand(p, it.raw, now)
+	seq := c.shard.Staged()
 	s.check(base == want, "%v: appended at %d, End was %d", p, base, want)
 	a := &appended{base: base, next: base + int64(it.count), times: it.times, recs: it.recs}
 	if n := len(p.batches); n > 0 {
 		s.check(p.batches[n-1].next == base, "%v: a gap before %d", p, base)
 	}
 	s.check(p.log.Marks().End == a.next, "%v: End is %d after an append up to %d", p, p.log.Marks().End, a.next)
-	a.mem = append([]byte(nil), mem...)
+	a.mem = mem
 	if cl != nil {
 		a.item = it
 		it.base = base
-	}
-	for i := range mem {
-		mem[i] = 0xEE // Append has copied what it needs
 	}
 	p.batches = append(p.batches, a)
 	p.note(a)

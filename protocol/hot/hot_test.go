@@ -393,3 +393,30 @@ func BenchmarkProduceRoundTrip(b *testing.B) {
 		w.End(0, nil)
 	}
 }
+
+// OnlyBatch says of a head what Parse says of the whole request, or nothing.
+func FuzzOnlyBatch(f *testing.F) {
+	for version := int16(3); version <= 13; version++ {
+		q := kmsg.ProduceRequest{Version: version, Topics: []kmsg.ProduceRequestTopic{{
+			Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: 7, Records: make([]byte, 300)}},
+		}}}
+		frame := new(kmsg.RequestFormatter).AppendRequest(nil, &q, 1)[4:]
+		if _, ok := OnlyBatch(frame[:100], len(frame)); !ok {
+			f.Errorf("version %d is not recognised", version)
+		}
+		f.Add(frame, 100)
+	}
+	f.Fuzz(func(t *testing.T, frame []byte, head int) {
+		b, ok := OnlyBatch(frame[:min(max(head, 0), len(frame))], len(frame))
+		var h Header
+		var q ProduceRequest
+		if body, err := h.Parse(frame); !ok || err != nil || q.Parse(h.Version, body) != nil {
+			return
+		}
+		if !q.NextTopic() || !q.NextPartition() || q.Partitions != 1 || q.Partition.Index != b.Partition ||
+			q.Topic.ID != b.Topic.ID || !bytes.Equal(q.Topic.Name, b.Topic.Name) ||
+			!bytes.HasPrefix(frame[b.At:], q.Partition.Records) {
+			t.Fatalf("%+v of %+v", b, q)
+		}
+	})
+}
