@@ -107,6 +107,7 @@ type Config struct {
 
 	snapshotEach int64 // coord.Options.SnapshotEach, state.Options.RewriteFrom
 	alignFrom    int   // conn.Core.AlignFrom
+	lapsFrom     int   // segment.Options.LapsFrom
 
 	serial bool // storage opens without goroutines: NewSimBroker
 	// Version is the program's, for logs and metrics.

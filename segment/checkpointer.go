@@ -19,22 +19,22 @@ import (
 //	          in journal files that are not given back.
 //	writing   a job makes segments, their indexes and then the records durable, in this order.
 //
-// Then the journal files go back that were full when it began.
+// Then the journal files go back that were full when it began; with laps (laps.go), when the oldest of those began.
 type checkpointer struct {
 	snapshot // its number counts checkpoints
-	state    checkpointState
-	first    bool  // one is wanted because a journal was replayed
-	at       int   // next log to walk
-	free     int   // used journal files that it will free
-	waiting  int   // logs with writes to wait for
-	room     int64 // of the journal, when it began
-	replay   uint64
-	buf      []byte   // the piece being filled; the first begins with the header
-	parts    [][]byte // full ones
-	logs     uint32
-	relies   uint64 // on this generation of the manifest: there was no newer when it began
-	done     bool   // one has completed in this opening
-	again    bool   // a segment went before it was written, and its record is wrong: walk once more
+	laps
+	state   checkpointState
+	first   bool  // one is wanted because a journal was replayed
+	at      int   // next log to walk
+	waiting int   // logs with writes to wait for
+	room    int64 // of the journal: its logs should be written when half of that is gone
+	replay  uint64
+	buf     []byte   // the piece being filled; the first begins with the header
+	parts   [][]byte // full ones
+	logs    uint32
+	relies  uint64 // on this generation of the manifest: there was no newer when it began
+	done    bool   // one has completed in this opening
+	again   bool   // a segment went before it was written, and its record is wrong: walk once more
 
 	begun, walked, flushed clock.Instant // when the running one got so far
 	written                int           // bytes of its checkpoint
@@ -94,6 +94,8 @@ func (s *Shard) checkpointDue() bool {
 		return !s.drained && !s.checkpoint.final
 	case s.checkpoint.first:
 		return true
+	case s.inLaps():
+		return s.lapDue()
 	}
 	return s.j.Short()
 }
@@ -105,24 +107,26 @@ func (s *Shard) beginCheckpoint() {
 	w.begun = s.now.Mono
 	w.relies = s.shared.manifest.Generation()
 	w.walk()
-	w.first = false
-	w.final = s.draining && s.quiet()
-	free, next := s.j.Used()
-	if w.free = free; free > 0 {
-		w.replay = next
+	w.final, w.committed = s.draining && s.quiet(), s.j.Committed()
+	if w.lap = w.lap%manifest.Laps + 1; !s.inLaps() || w.first || w.final {
+		w.lap = manifest.Whole
+	} else {
+		total, _ := s.j.Size()
+		w.room = min(max(w.room-total/keptBack, 0), total/lapPart)
 	}
+	w.first = false
+	w.replay = max(w.replay, s.j.BehindUsed())
 	if w.final {
 		w.replay = s.j.Sequence() + 1 // quiet: everything is in this checkpoint
 	}
 }
 
-// checkpointLags says that the journal fills faster than the logs are written. These should be done when half of its
-// room is gone: what is left is kept back, or needed while the records are written.
-func (s *Shard) checkpointLags() bool {
-	const slack = 16 // it may be behind by so small a part
+// checkpointLags says that the journal fills faster than the logs are written, by more than a part of them. These
+// should be done when half of its room is gone: what is left is kept back, or needed while the records are written.
+func (s *Shard) checkpointLags(part int64) bool {
 	w := &s.checkpoint
-	logs, gone := int64(w.logs), w.room-s.j.Room()
-	return w.waiting > 0 && 2*gone*logs > w.room*(logs-int64(w.waiting)+logs/slack)
+	logs, gone := int64(w.logs), int64(s.j.Committed()-w.committed)
+	return w.waiting > 0 && 2*gone*logs > w.room*(logs-int64(w.waiting)+logs/part)
 }
 
 // walk begins to take logs' states down, at the first one.
@@ -141,7 +145,7 @@ func (s *Shard) walkCheckpoint() {
 	limit := len(w.buf) + walkBytes
 	for n := 0; w.at < len(s.list); w.at++ {
 		l := s.list[w.at]
-		if l == nil || len(l.segs) == 0 && l.marks.End == 0 && l.version == 0 {
+		if l == nil || !w.takes(l) || len(l.segs) == 0 && l.marks.End == 0 && l.version == 0 {
 			continue
 		}
 		if n++; n > walkLogs || len(w.buf) > limit {
@@ -188,8 +192,7 @@ func (s *Shard) writeCheckpoint() {
 	w := &s.checkpoint
 	w.state = checkpointWriting
 	if mutant.RecycleEarly {
-		s.j.Recycle(w.free)
-		w.free = 0
+		s.j.Recycle(w.replay)
 	}
 	if mutant.LateReplay {
 		w.replay = s.j.Sequence() + 1
@@ -201,7 +204,7 @@ func (s *Shard) writeCheckpoint() {
 	}
 	head := manifest.Head{
 		OpenEpoch: s.openEpoch, Core: uint16(s.core), Cores: uint16(s.cores), Clean: w.final,
-		Replay: w.replay, Journal: s.id, Logs: w.logs, Generation: w.relies,
+		Replay: w.replay, Journal: s.id, Logs: w.logs, Generation: w.relies, Lap: w.lap, Number: w.number,
 	}
 	t := &checkpointTask{Task: s.newTask(), dirty: s.fl.dirty, fresh: s.fl.fresh}
 	w.beside = slices.DeleteFunc(w.beside, func(i sideWrite) bool {
@@ -222,12 +225,16 @@ func (s *Shard) writeCheckpoint() {
 			t.Dirs = append(t.Dirs, g.log.dir())
 		}
 	}
-	files, dir, id := s.o.FS, s.o.Dir, s.o.Directory
+	files, dir, id, endsLaps := s.o.FS, s.o.Dir, s.o.Directory, w.files && w.lap == manifest.Whole
 	s.job(jobCheckpoint, t, func() any {
 		if err := t.Run(); err != nil {
 			return err
 		}
-		return head.Write(files, dir, id, parts...)
+		err := head.Write(files, dir, id, parts...)
+		if err == nil && endsLaps {
+			head.RemoveLaps(files, dir)
+		}
+		return err
 	})
 }
 
@@ -285,15 +292,19 @@ func (s *Shard) checkpointed(t *checkpointTask, v any) {
 		w.beside[i].seg.side.Written(&w.beside[i].Write)
 	}
 	s.missing = 0
-	s.shared.manifest.Checkpointed(s.core, w.number)
-	s.j.Recycle(w.free)
+	all := w.ended(lapEnd{w.number, w.replay})
+	s.shared.manifest.Checkpointed(s.core, all.number)
+	s.j.Recycle(all.replay)
 	w.state, w.parts = checkpointIdle, nil
 	clear(w.beside)
 	clear(w.rest)
-	s.stats.Checkpoints++
-	s.log.Debug("checkpoint", slog.Int("core", s.core), slog.Int("logs", int(w.logs)), slog.Int("bytes", w.written),
-		slog.Int("files", len(t.Cuts)+len(t.Indexes)+len(t.Ends)), slog.Int64("walk ms", ms(w.begun, w.walked)),
-		slog.Int64("flush ms", ms(w.walked, w.flushed)), slog.Int64("write ms", ms(w.flushed, s.now.Mono)))
+	if w.lap%manifest.Laps == 0 {
+		s.stats.Checkpoints++
+	}
+	s.log.Debug("checkpoint", slog.Int("core", s.core), slog.Int("lap", int(w.lap)), slog.Int("logs", int(w.logs)),
+		slog.Int("bytes", w.written), slog.Int("files", len(t.Cuts)+len(t.Indexes)+len(t.Ends)),
+		slog.Int64("walk ms", ms(w.begun, w.walked)), slog.Int64("flush ms", ms(w.walked, w.flushed)),
+		slog.Int64("write ms", ms(w.flushed, s.now.Mono)))
 	s.firstCheckpointed()
 }
 

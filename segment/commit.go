@@ -70,7 +70,7 @@ func (s *Shard) advanceMarks() {
 
 // makeJournal has journal files made when they run short.
 func (s *Shard) makeJournal() {
-	if run := s.j.Make(s.draining && s.j.Quiet()); run != nil {
+	if run := s.j.Make(s.draining && s.j.Quiet(), s.lapsPay()); run != nil {
 		s.job(jobJournal, nil, func() any { return run() })
 	}
 }

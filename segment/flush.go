@@ -62,6 +62,8 @@ const (
 	// manyFlushing is how many may fly when they are small, of many logs: together they are
 	// no more than a few large ones.
 	manyFlushing = 256
+	// A checkpoint lags slightly, or far, by such a part of its logs.
+	slightly, far = 16, 6
 	// manyLogs is from how many small logs on batches are worth it.
 	manyLogs = 4
 	// eagerFlush is how much of a log may wait before it is written without a checkpoint.
@@ -129,9 +131,11 @@ func (s *Shard) flush(out *Effects) {
 	f := &s.fl
 	total, used := s.j.Size()
 	f.large = min(max(busyPiece, 2*s.j.Last().Bytes), largestPiece)
-	f.pace(total, used, s.draining || s.recovering || s.mem.pressed)
-	if f.many && f.batches == 1 && s.checkpointLags() {
-		f.batches, f.batch = fewFlushing, batchBytes
+	f.pace(2*used > total, s.draining || s.recovering || s.mem.pressed || s.nearlyFull())
+	if f.many && f.batches == 1 && s.checkpointLags(slightly) {
+		if f.batches, f.batch = fewFlushing, batchBytes; s.checkpointLags(far) {
+			f.batches = maxBatches
+		}
 	}
 	if f.most == 1 {
 		f.alternate(s.j.Last())
@@ -151,8 +155,8 @@ func (s *Shard) flush(out *Effects) {
 	}
 }
 
-// pace says how many pieces of which size may fly, when so much of the journal is used.
-func (f *flusher) pace(total, used int64, hurry bool) {
+// pace says how many pieces of which size may fly. half: so much of the journal is used.
+func (f *flusher) pace(half, hurry bool) {
 	f.most, f.piece, f.room = 1, calmPiece, busyPiece
 	f.batches, f.batch = 1, calmBatch
 	logs := f.queue.Len()
@@ -167,11 +171,11 @@ func (f *flusher) pace(total, used int64, hurry bool) {
 		return
 	}
 	f.most, f.piece, f.room = manyFlushing, f.large, fewFlushing*busyPiece
-	if 2*used > total {
+	if half {
 		f.room = maxFlushing * busyPiece
 	}
 	// Many batches at a time leave the disk no moment for commits: that is for when these would stop anyway.
-	if hurry || 4*used > 3*total {
+	if hurry {
 		f.batches, f.batch = maxBatches, batchBytes
 	}
 }

@@ -26,6 +26,7 @@ const (
 	defaultJournalMax  = 512 << 20
 	defaultCache       = 64 << 20
 	defaultOpenFiles   = 4096
+	defaultLapsFrom    = 2048     // fewer get large writes from a whole checkpoint, too
 	defaultZeroCopyMin = 64 << 10 // below it a copy is cheaper than two more blocks
 
 	minJournalFile = 128 << 10
@@ -46,6 +47,9 @@ func (o *Options) defaults() {
 	}
 	if o.OpenFiles == 0 {
 		o.OpenFiles = defaultOpenFiles
+	}
+	if o.LapsFrom == 0 {
+		o.LapsFrom = defaultLapsFrom
 	}
 	if o.ZeroCopyMin == 0 {
 		o.ZeroCopyMin = defaultZeroCopyMin

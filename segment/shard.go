@@ -316,10 +316,13 @@ func (s *Shard) Configure(l *Log, cfg LogConfig) {
 	s.retention.soon = true
 }
 
+// keptBack is the part of the journal that producers do not get.
+const keptBack = 8
+
 // Admit says whether a request of so many bytes may be appended now.
 func (s *Shard) Admit(bytes int) Admission {
 	total, _ := s.j.Size()
-	return s.admit(int64(bytes), total/8)
+	return s.admit(int64(bytes), total/keptBack)
 }
 
 // AdmitInternal is Admit for internal topics: they may use most of what is kept back from

@@ -39,6 +39,7 @@ type Options struct {
 	OpenFiles   int   // of all cores together, default 4096
 	PageWindow  int64 // of a file in the page cache, default vfs.PageWindow
 	ZeroCopyMin int   // batches from this size on reach the journal uncopied, default 64 KiB
+	LapsFrom    int   // logs of a core from which on its checkpoints go in laps, default 2048
 
 	Log *slog.Logger
 	Now func() clock.Now // for Open only

@@ -38,6 +38,10 @@ const (
 	// LateReplay: the checkpoint says that it covers what was committed while it was
 	// being taken.
 	LateReplay = false
+	// LapRecycles: one lap gives journal files back as if it had all logs.
+	LapRecycles = false
+	// LapForgets: after one lap the manifest forgets the edits of all logs.
+	LapForgets = false
 	// ManifestEarly: an edit of the manifest counts as made before the manifest is written; the
 	// next one writes it.
 	ManifestEarly = false

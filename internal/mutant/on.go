@@ -10,7 +10,7 @@ var (
 	LateReplay, RemoveEarly, MoveEarly                     bool
 	WeakRemove, CleanUnsynced, TrustCold, ReplayUnsynced   bool
 	PastHole, StaleLap, TrustTail, ByName, ForgetProducers bool
-	HighFromEnd                                            bool
+	HighFromEnd, LapRecycles, LapForgets                   bool
 	TruncateEarly, TruncateForgets                         bool
 	DrainAlone, CommitEarly, ManifestEarly, FreeEarly      bool
 	StableIsHigh, EvictOpen, ForgetAborts                  bool
@@ -39,6 +39,7 @@ var All = []Mutant{
 	{"unlogged-start", &UnloggedStart}, {"checkpoint-first", &CheckpointFirst},
 	{"skip-rename-sync", &SkipRenameSync}, {"retry-checkpoint", &RetryCheckpoint},
 	{"late-replay", &LateReplay}, {"remove-early", &RemoveEarly}, {"past-hole", &PastHole},
+	{"lap-recycles", &LapRecycles}, {"lap-forgets", &LapForgets},
 	{"stale-lap", &StaleLap}, {"trust-tail", &TrustTail}, {"by-name", &ByName},
 	{"forget-producers", &ForgetProducers}, {"high-from-end", &HighFromEnd}, {"drain-alone", &DrainAlone},
 	{"commit-early", &CommitEarly}, {"weak-remove", &WeakRemove}, {"clean-unsynced", &CleanUnsynced},

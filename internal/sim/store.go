@@ -223,6 +223,7 @@ func (s *store) options() segment.Options {
 		FS: s.fs, Dir: dataDir, Also: s.also, Directory: [16]byte{1, 2, 3}, Pools: s.pools,
 		Durability: s.durability, JournalDir: s.apart, JournalFile: s.journal, JournalMax: 8 * s.journal,
 		CacheBytes: s.memory / 4, OpenFiles: 4 + s.rng.IntN(60), ZeroCopyMin: 1 << (12 + s.rng.IntN(6)),
+		LapsFrom:   1 << s.rng.IntN(5),
 		PageWindow: 1 << (12 + s.rng.IntN(8)), Log: slog.New(slog.DiscardHandler), Now: s.w.Now, Serial: true,
 	}
 }

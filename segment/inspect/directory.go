@@ -140,33 +140,38 @@ func (s *survey) checkpoints() {
 	if s.t.failed(dir, err) {
 		return
 	}
-	found, clean := map[uint64]int{}, map[uint64]int{}
+	var all []*manifest.Checkpoint
 	for _, name := range names {
-		epoch, core, ok := manifest.ParseCheckpointName(name)
-		if !ok || epoch < s.state.Complete {
+		if epoch, ok := manifest.ParseCheckpointName(name); !ok || epoch < s.state.Complete {
 			continue
 		}
 		path := filepath.Join(dir, name)
-		c, records := s.t.checkpoint(path, &s.id)
-		if c == nil {
+		if c, records := s.t.checkpoint(path, &s.id); c != nil {
+			if all = append(all, &manifest.Checkpoint{Path: path, Head: *c, Records: records}); !c.Named(path) {
+				s.t.bad(path, 0, "name")
+			}
+		}
+	}
+	s.t.failed(dir, manifest.Combine(s.dir, all))
+	found, clean := map[uint64]int{}, map[uint64]int{}
+	for _, c := range all {
+		for i := range c.Records {
+			r := &c.Records[i]
+			if have := s.records[r.TP]; have == nil || have.Older(r) {
+				s.records[r.TP], s.from[r.TP] = r, c.Path
+			}
+		}
+		if s.relied = max(s.relied, c.Generation); c.Lap != manifest.Whole {
 			continue
 		}
-		if c.OpenEpoch != epoch || int(c.Core) != core {
-			s.t.bad(path, 0, "name")
-		}
+		epoch := c.OpenEpoch
 		if found[epoch]++; c.Clean {
 			clean[epoch]++
 		}
 		if found[epoch] == int(c.Cores) && epoch >= s.base {
 			s.base, s.clean = epoch, clean[epoch] == found[epoch] && epoch == s.state.OpenEpoch
 		}
-		s.replay[c.Journal], s.relied = c.Replay, max(s.relied, c.Generation)
-		for i := range records {
-			r := &records[i]
-			if have := s.records[r.TP]; have == nil || have.Older(r) {
-				s.records[r.TP], s.from[r.TP] = r, path
-			}
-		}
+		s.replay[c.Journal] = c.Replay
 	}
 	if s.base < s.state.Complete {
 		s.t.bad(dir, 0, "checkpoints of opening %d are missing", s.state.Complete)

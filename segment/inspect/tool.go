@@ -111,7 +111,7 @@ func (t *Tool) Path(path string) error {
 func (t *Tool) file(path string) error {
 	name := filepath.Base(path)
 	t.show("file", "name", path)
-	_, _, isCheckpoint := manifest.ParseCheckpointName(name)
+	_, isCheckpoint := manifest.ParseCheckpointName(name)
 	base, isSegment := partdir.BaseOf(name)
 	switch ending := filepath.Ext(name); {
 	case name == "manifest":

@@ -172,6 +172,9 @@ func (j *Journal) Durable() Seq { return j.durable }
 // Sequence is that of the last commit.
 func (j *Journal) Sequence() uint64 { return j.commits }
 
+// Committed is how many bytes all commits had.
+func (j *Journal) Committed() uint64 { return j.stats.CommitBytes }
+
 // Sent is a commit that was sent off.
 type Sent struct {
 	Sequence uint64

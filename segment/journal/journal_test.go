@@ -119,7 +119,7 @@ func (w *walk) turn() {
 	if op, ok := w.j.Commit(w.now); ok {
 		w.op = &op
 	}
-	if run := w.j.Make(false); run != nil {
+	if run := w.j.Make(false, false); run != nil {
 		w.jobs = append(w.jobs, run)
 	}
 	if len(w.jobs) > 0 && w.rng.IntN(2) == 0 {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"millrace/internal/clock"
-	"millrace/internal/invariant"
 )
 
 // minRoom is the least that a commit is begun for: header, entry header and some.
@@ -29,6 +28,7 @@ type ring struct {
 	retryAt  clock.Instant // of making, after an error
 	want     int64         // the largest request that had to wait for room
 	numbered uint64        // files that were made
+	busy     bool          // the last one was filled quickly
 }
 
 // Dir is where the journal files of a data directory are, if no other is set.
@@ -47,6 +47,7 @@ func (j *Journal) nextFile() bool {
 	if j.cur != nil { // also without another: a checkpoint gives it back
 		j.used = append(j.used, j.cur)
 		j.usedSize += j.cur.size
+		j.busy = j.now.Sub(j.cur.begun) < quickFill
 		j.cur = nil
 	}
 	if len(j.free) == 0 {
@@ -66,18 +67,21 @@ func (r *ring) addFree(f *file) {
 	r.freeSize += f.size
 }
 
-// Used is how many files wait for a checkpoint, and the sequence of the first commit behind them.
-func (j *Journal) Used() (n int, next uint64) {
-	if n = len(j.used); n > 0 {
-		next = j.used[n-1].last + 1
+// BehindUsed is the sequence of the first commit behind the files that wait for a checkpoint; 0: there are none.
+func (j *Journal) BehindUsed() uint64 {
+	if n := len(j.used); n > 0 {
+		return j.used[n-1].last + 1
 	}
-	return n, next
+	return 0
 }
 
-// Recycle frees the first n used files: nobody needs what they hold (I3). One that a slow write is
-// still on its way to stays, with those behind it: the next checkpoint has them.
-func (j *Journal) Recycle(n int) {
-	invariant.Check(n <= len(j.used))
+// Recycle frees the used files whose commits are all below a sequence: nobody needs what they hold (I3). One that a
+// slow write is still on its way to stays, with those behind it: the next checkpoint has them.
+func (j *Journal) Recycle(below uint64) {
+	n := 0
+	for n < len(j.used) && j.used[n].last < below {
+		n++
+	}
 	if i := slices.Index(j.used[:n], j.flyingIn); i >= 0 {
 		n = i
 	}
@@ -112,8 +116,11 @@ func (j *Journal) Size() (total, used int64) { return j.total, j.usedSize }
 
 // Short says that a checkpoint is due, to give files back.
 func (j *Journal) Short() bool {
-	return len(j.used) > 0 && (2*j.usedSize > j.total || len(j.free) == 0 && !j.making.on || j.want > j.Room())
+	return len(j.used) > 0 && (2*j.usedSize > j.total || j.Exhausted())
 }
+
+// Exhausted says that no file is free or on its way, or that a request waits for room.
+func (j *Journal) Exhausted() bool { return len(j.free) == 0 && !j.making.on || j.want > j.Room() }
 
 // Need is how much room a payload takes at most.
 func (j *Journal) Need(bytes int64) int64 {
@@ -149,10 +156,11 @@ func (j *Journal) Behind(bytes int64) bool {
 func (j *Journal) Failing() bool { return j.retryAt > j.now }
 
 const (
-	FirstFile = 8 << 20  // quickly made, so that a first start is
-	maxGrowth = 64 << 20 // of a file made because the ring runs short
-	quickFill = 10 * time.Second
-	retryMake = time.Second / 2
+	FirstFile  = 8 << 20  // quickly made, so that a first start is
+	maxGrowth  = 64 << 20 // of a file made because the ring runs short
+	largeFiles = 16       // a large ring has so many at least: it is nearly full, and they go back one by one
+	quickFill  = 10 * time.Second
+	retryMake  = time.Second / 2
 
 	// A file is prewritten in steps. Nobody waits for most files: small steps with
 	// pauses keep the disk free for commits. Where the ring runs out, large ones.
@@ -179,10 +187,11 @@ type Made struct {
 }
 
 // Make is called every turn, after Commit. It returns the next step of making a file when the ring
-// runs short of free ones, nil: nothing is due. stop gives a file up that is on its way.
-func (j *Journal) Make(stop bool) func() Made {
+// runs short of free ones, nil: nothing is due. stop gives a file up that is on its way. large: a busy ring grows
+// as far as it may, for checkpoints are dear.
+func (j *Journal) Make(stop, large bool) func() Made {
 	defer j.freeSooner()
-	if !j.making.on && (j.Failing() || stop || !j.grow()) {
+	if !j.making.on && (j.Failing() || stop || !j.grow(large)) {
 		return nil
 	}
 	m := &j.making
@@ -202,17 +211,21 @@ func (j *Journal) Make(stop bool) func() Made {
 }
 
 // grow begins a file if one is needed and there may be more.
-func (j *Journal) grow() bool {
+func (j *Journal) grow(large bool) bool {
 	limit := max(j.o.Max, 2*j.want+4*int64(len(j.gather.mem)))
 	if j.cur != nil { // one from a start with other settings may be all that is allowed, and could never be left
 		limit = max(limit, j.cur.size+j.o.File)
 	}
 	short := len(j.free) == 0 && (j.cur == nil || j.now.Sub(j.cur.begun) < quickFill ||
 		j.cur.left() < j.cur.size/2)
-	if !short && j.want <= j.Room() {
+	if !short && j.want <= j.Room() && !(large && j.busy) {
 		return false
 	}
-	size := max(j.o.File, min(j.total/2, maxGrowth), 2*j.want)
+	size := min(j.total/2, maxGrowth)
+	if large {
+		size = min(size, j.o.Max/largeFiles)
+	}
+	size = max(size, j.o.File, 2*j.want)
 	size = floor(min(size, limit-j.total))
 	if size < fileHeaderSize+2*minRoom {
 		return false

@@ -3,7 +3,8 @@ package manifest
 import (
 	"fmt"
 	"path/filepath"
-	"strings"
+	"regexp"
+	"strconv"
 
 	"millrace/internal/framed"
 	"millrace/internal/vfs"
@@ -13,7 +14,7 @@ import (
 
 const (
 	checkpointMagic   = 0x504b434d // "MCKP"
-	checkpointVersion = 5          // 4 knows no manifest, 3 no versions of logs, 2 no sums
+	checkpointVersion = 6          // 5 knows no laps, 4 no manifest, 3 no versions of logs, 2 no sums
 
 	// HeadSize is where the records begin.
 	HeadSize = 80
@@ -30,12 +31,14 @@ type Head struct {
 	Journal    JournalID
 	Logs       uint32
 	Generation uint64 // of the manifest when it was begun
+	Lap        uint8  // whose logs it has
+	Number     uint64 // counts those of its core and opening
 }
 
 // Write makes a checkpoint durable: records, in pieces, the first of which has room for the head.
 func (h *Head) Write(files vfs.FS, dir string, directory [16]byte, parts ...[]byte) error {
 	h.Put(parts[0])
-	name := CheckpointPath(dir, h.OpenEpoch, int(h.Core))
+	name := CheckpointPath(dir, h.OpenEpoch, int(h.Core), h.Lap)
 	parts = framed.SealParts(parts, checkpointMagic, checkpointVersion, directory)
 	if err := files.WriteFile(name, parts...); err != nil {
 		return fmt.Errorf("segment: write %s: %w", name, err)
@@ -49,6 +52,7 @@ func (h *Head) Put(b []byte) {
 	if h.Clean {
 		b[6] = 1
 	}
+	b[7] = h.Lap
 	le.PutUint64(b[24:], h.OpenEpoch)
 	le.PutUint16(b[32:], h.Core)
 	le.PutUint16(b[34:], h.Cores)
@@ -56,6 +60,7 @@ func (h *Head) Put(b []byte) {
 	le.PutUint64(b[40:], uint64(h.Journal))
 	le.PutUint64(b[48:], h.Replay)
 	le.PutUint64(b[64:], h.Generation)
+	le.PutUint64(b[72:], h.Number)
 }
 
 // ParseCheckpoint reads a whole file. It says which rule is broken and where, "" for none.
@@ -82,6 +87,12 @@ func openRecords(b []byte, magic uint32, directory [16]byte) (h Head, records []
 		Clean: b[6] == 1, Logs: le.Uint32(b[36:]), Journal: JournalID(le.Uint64(b[40:])),
 		Replay: le.Uint64(b[48:]), Generation: le.Uint64(b[64:]),
 	}
+	if format >= 6 {
+		h.Lap, h.Number = b[7], le.Uint64(b[72:])
+	}
+	if h.Lap > Laps {
+		return h, nil, "lap"
+	}
 	return h, body[HeadSize:], ""
 }
 
@@ -107,18 +118,35 @@ func parseRecords(b []byte, n uint32, format uint16) (list []Record, rest []byte
 // Dir is the directory of the checkpoints, and of the manifest.
 func Dir(dir string) string { return filepath.Join(dir, "checkpoint") }
 
-// CheckpointPath is the file of one core in one opening.
-func CheckpointPath(dir string, openEpoch uint64, core int) string {
-	return filepath.Join(Dir(dir), fmt.Sprintf("%016x-%04x", openEpoch, core))
+// CheckpointPath is the file of one core in one opening, or that of one of its laps.
+func CheckpointPath(dir string, openEpoch uint64, core int, lap uint8) string {
+	name := fmt.Sprintf("%016x-%04x", openEpoch, core)
+	if lap != Whole {
+		name += fmt.Sprintf("-%d", lap)
+	}
+	return filepath.Join(Dir(dir), name)
 }
 
-// ParseCheckpointName splits such a file's name.
-func ParseCheckpointName(name string) (openEpoch uint64, core int, ok bool) {
-	a, b, found := strings.Cut(name, "-")
-	if !found || len(a) != 16 || len(b) != 4 {
-		return 0, 0, false
+// ParseCheckpointName says of which opening such a file is.
+func ParseCheckpointName(name string) (openEpoch uint64, ok bool) {
+	m := checkpointName.FindStringSubmatch(name)
+	if m == nil {
+		return 0, false
 	}
-	_, err1 := fmt.Sscanf(a, "%x", &openEpoch)
-	_, err2 := fmt.Sscanf(b, "%x", &core)
-	return openEpoch, core, err1 == nil && err2 == nil
+	openEpoch, err := strconv.ParseUint(m[1], 16, 64)
+	return openEpoch, err == nil
+}
+
+var checkpointName = regexp.MustCompile(`^([0-9a-f]{16})-[0-9a-f]{4}(-[1-8])?$`)
+
+// Named says whether a file with this head should have that name.
+func (h *Head) Named(path string) bool {
+	return filepath.Base(path) == filepath.Base(CheckpointPath("", h.OpenEpoch, int(h.Core), h.Lap))
+}
+
+// RemoveLaps removes the files of the laps before a whole checkpoint. Those that stay do no harm.
+func (h *Head) RemoveLaps(files vfs.FS, dir string) {
+	for lap := range uint8(Laps) {
+		_ = files.Remove(CheckpointPath(dir, h.OpenEpoch, int(h.Core), 1+lap))
+	}
 }

@@ -55,7 +55,7 @@ func NewStore(files vfs.FS, dir string, directory [16]byte, cores int, from *Sta
 // Generation is that of the durable manifest: a checkpoint that is begun now relies on it.
 func (s *Store) Generation() uint64 { return s.generation.Load() }
 
-// Checkpointed notes that a core's checkpoint of that number, and all before it, is durable.
+// Checkpointed notes that each log of a core is in a durable checkpoint of that number or a higher one.
 func (s *Store) Checkpointed(core int, number uint64) { s.written[core].Store(number) }
 
 // InCheckpoints says that the logs that the manifest has were restored on a core each, whose
@@ -122,7 +122,7 @@ func (s *Store) Complete(openEpoch uint64) error {
 		return fmt.Errorf("segment: list checkpoints: %w", err)
 	}
 	for _, name := range names {
-		epoch, _, ok := ParseCheckpointName(name)
+		epoch, ok := ParseCheckpointName(name)
 		if !ok || epoch >= openEpoch {
 			continue
 		}

@@ -10,15 +10,6 @@ import (
 	"millrace/segment/manifest"
 )
 
-// checkpoint is one file, read.
-type checkpoint struct {
-	path    string
-	epoch   uint64
-	core    int
-	head    manifest.Head
-	records []manifest.Record
-}
-
 // ReadCheckpoints keeps the newest record of every log.
 func (d *Directory) ReadCheckpoints() error {
 	d.replay = map[journal.ID]uint64{}
@@ -28,35 +19,40 @@ func (d *Directory) ReadCheckpoints() error {
 	if err != nil {
 		return fmt.Errorf("segment: list checkpoints: %w", err)
 	}
-	var all []checkpoint
+	var all []*manifest.Checkpoint
 	for _, name := range names {
-		epoch, core, ok := manifest.ParseCheckpointName(name)
+		epoch, ok := manifest.ParseCheckpointName(name)
 		if !ok || epoch < d.State.Complete {
 			continue // a temporary name, or one whose removal was cut short
 		}
-		all = append(all, checkpoint{path: filepath.Join(dir, name), epoch: epoch, core: core})
+		all = append(all, &manifest.Checkpoint{Path: filepath.Join(dir, name)})
 	}
-	err = parallel.Do(len(all), d.o.Workers(8), func(i int) error { return d.readCheckpoint(&all[i]) })
+	err = parallel.Do(len(all), d.o.Workers(8), func(i int) error { return d.readCheckpoint(all[i]) })
+	if err == nil {
+		err = manifest.Combine(d.o.Dir, all)
+	}
 	if err != nil {
 		return err
 	}
 	found, clean := map[uint64]int{}, map[uint64]bool{}
-	for i := range all {
-		c := &all[i]
-		clean[c.epoch] = c.head.Clean && (found[c.epoch] == 0 || clean[c.epoch])
-		found[c.epoch]++
-		d.seen = max(d.seen, c.epoch)
-		if found[c.epoch] == int(c.head.Cores) {
-			d.Base = max(d.Base, c.epoch)
-		}
-		d.replay[c.head.Journal] = c.head.Replay
-		for k := range c.records {
-			r := &c.records[k]
+	for _, c := range all {
+		for k := range c.Records {
+			r := &c.Records[k]
 			if have := d.Records[r.TP]; have == nil || have.Older(r) {
 				d.Records[r.TP] = r
 			}
 		}
-		d.relied = max(d.relied, c.head.Generation)
+		if d.relied = max(d.relied, c.Generation); c.Lap != manifest.Whole {
+			continue
+		}
+		epoch := c.OpenEpoch
+		clean[epoch] = c.Clean && (found[epoch] == 0 || clean[epoch])
+		found[epoch]++
+		d.seen = max(d.seen, epoch)
+		if found[epoch] == int(c.Cores) {
+			d.Base = max(d.Base, epoch)
+		}
+		d.replay[c.Journal] = c.Replay
 	}
 	if d.Base < d.State.Complete {
 		return manifest.Corrupt(dir, 0, fmt.Sprintf("checkpoints of opening %d are missing", d.State.Complete))
@@ -65,18 +61,18 @@ func (d *Directory) ReadCheckpoints() error {
 	return nil
 }
 
-func (d *Directory) readCheckpoint(c *checkpoint) error {
-	b, err := d.o.FS.ReadFile(c.path)
+func (d *Directory) readCheckpoint(c *manifest.Checkpoint) error {
+	b, err := d.o.FS.ReadFile(c.Path)
 	if err != nil {
 		return fmt.Errorf("segment: %w", err)
 	}
 	pos, rule := int64(0), ""
-	c.head, c.records, pos, rule = manifest.ParseCheckpoint(b, d.o.ID)
-	if rule == "" && (c.head.OpenEpoch != c.epoch || int(c.head.Core) != c.core) {
+	c.Head, c.Records, pos, rule = manifest.ParseCheckpoint(b, d.o.ID)
+	if rule == "" && !c.Named(c.Path) {
 		pos, rule = 0, "name"
 	}
 	if rule != "" {
-		return manifest.Corrupt(c.path, pos, rule)
+		return manifest.Corrupt(c.Path, pos, rule)
 	}
 	return nil
 }

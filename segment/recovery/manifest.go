@@ -42,7 +42,7 @@ func (d *Directory) neverOpened() error {
 			return fmt.Errorf("segment: list %s: %w", dir, err)
 		}
 		for _, name := range names {
-			if _, _, ok := manifest.ParseCheckpointName(name); ok || journal.IsName(name) {
+			if _, ok := manifest.ParseCheckpointName(name); ok || journal.IsName(name) {
 				return manifest.Corrupt(manifest.Paths(d.o.Dir)[0], 0, "missing")
 			}
 		}

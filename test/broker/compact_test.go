@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -49,11 +50,12 @@ func (x *compaction) check() {
 	}
 }
 
-// metric is the sum of one over all cores.
-func (p *Process) metric(t *testing.T, name string) (sum float64) {
+// metric is the sum of one over all cores; with a label, of those series that have it.
+func (p *Process) metric(t *testing.T, name string, label ...string) (sum float64) {
 	t.Helper()
 	_, page := p.probe(t, "/metrics")
-	for _, m := range regexp.MustCompile(`(?m)^`+name+`\{[^}]*\} (\S+)$`).FindAllStringSubmatch(page, -1) {
+	series := regexp.MustCompile(`(?m)^` + name + `\{[^}]*` + strings.Join(label, "") + `[^}]*\} (\S+)$`)
+	for _, m := range series.FindAllStringSubmatch(page, -1) {
 		v, err := strconv.ParseFloat(m[1], 64)
 		must(t, err)
 		sum += v

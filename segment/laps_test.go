@@ -1,0 +1,130 @@
+package segment
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+
+	"millrace/protocol"
+	"millrace/segment/manifest"
+)
+
+const lapLogs = 400
+
+// lapRig writes to many logs in turn.
+type lapRig struct {
+	*rig
+	want [lapLogs][]byte
+	next int
+}
+
+func newLapRig(t *testing.T) *lapRig {
+	r := &lapRig{rig: newRig(t, 0)}
+	r.o.LapsFrom, r.o.JournalFile, r.o.JournalMax = 1, 512<<10, 16<<20
+	r.topic(1, lapLogs, DefaultConfig())
+	r.open()
+	return r
+}
+
+func lapTP(i int) protocol.TopicPartition {
+	return protocol.TopicPartition{Topic: topicID(1), Partition: int32(i)}
+}
+
+// write appends batches until done says so.
+func (r *lapRig) write(done func(w *checkpointer) bool) {
+	for s := r.shards[0]; !done(&s.checkpoint); r.perform(len(r.waiting)) {
+		for range 8 {
+			i := r.next % lapLogs
+			v := makeBatch(r.t, 1, 4000, r.now.Wall, uint64(r.next))
+			if s.Admit(len(v)) == Admitted {
+				s.AppendLeader(r.log(lapTP(i)), v, 1, r.now.Wall)
+				r.want[i], r.next = append(r.want[i], v...), r.next+1
+			}
+		}
+		r.turn()
+	}
+	r.settle()
+}
+
+// until writes until the checkpoint of a number has begun, and lets it end.
+func (r *lapRig) until(number uint64) {
+	r.write(func(w *checkpointer) bool { return w.number >= number })
+}
+
+func (r *lapRig) check() {
+	r.t.Helper()
+	for i, want := range r.want {
+		l := r.log(lapTP(i))
+		if got := r.readAll(l, 0, l.Marks().End, 1<<20); !bytes.Equal(got, want) {
+			r.t.Fatalf("log %d has %d bytes of %d", i, len(got), len(want))
+		}
+	}
+}
+
+// lapFiles are those of the present opening.
+func (r *lapRig) lapFiles() (paths []string) {
+	for lap := range uint8(1 + manifest.Laps) {
+		path := manifest.CheckpointPath(r.o.Dir, r.shards[0].openEpoch, 0, lap)
+		if _, err := r.fs.ReadFile(path); err == nil {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+func TestLapsWriteEachLogLessOften(t *testing.T) {
+	r := newLapRig(t)
+	r.until(40)
+	s := r.shards[0]
+	rounds, from := s.Stats().Checkpoints, s.j.Committed()
+	r.until(40 + 3*manifest.Laps)
+	each := float64(s.j.Committed()-from) / float64(s.Stats().Checkpoints-rounds)
+	if total, _ := s.j.Size(); total < r.o.JournalMax*15/16 || each < 0.7*float64(total) {
+		t.Errorf("a round for %.0f bytes of a journal of %d", each, total)
+	}
+	r.stop()
+}
+
+func TestStartBetweenLaps(t *testing.T) {
+	r := newLapRig(t)
+	for _, laps := range []uint64{1, 7, 8, 9, 20} {
+		r.until(firstCheckpoint + 1 + laps)
+		if n := uint64(len(r.lapFiles())); n < 1+min(laps, manifest.Laps) {
+			t.Fatalf("%d files after %d laps", n, laps)
+		}
+		r.crash(true)
+		r.open()
+		r.check()
+	}
+	r.until(firstCheckpoint + 4)
+	epoch := r.shards[0].openEpoch
+	r.stop()
+	if _, err := r.fs.ReadFile(manifest.CheckpointPath(r.o.Dir, epoch, 0, 1)); err == nil {
+		t.Error("a clean stop leaves a lap behind")
+	}
+	r.open()
+	r.check()
+	r.stop()
+}
+
+func TestLostLapRefuses(t *testing.T) {
+	r := newLapRig(t)
+	r.until(firstCheckpoint + 12)
+	paths := r.lapFiles()
+	r.crash(false)
+	for _, path := range paths {
+		if err := r.fs.Rename(path, "/aside"); err != nil {
+			t.Fatal(err)
+		}
+		var bad *CorruptError
+		if err := r.openErr(); !errors.As(err, &bad) || bad.File != path || bad.Rule != "missing" {
+			t.Fatalf("without %s: %v", path, err)
+		}
+		if err := r.fs.Rename("/aside", path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.open()
+	r.check()
+	r.stop()
+}

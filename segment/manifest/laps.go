@@ -1,0 +1,82 @@
+package manifest
+
+import (
+	"cmp"
+	"slices"
+
+	"millrace/protocol"
+)
+
+// A core with many logs writes its checkpoint in laps: each has a part of the logs, and a file of its own. They
+// follow a whole checkpoint of the same opening, in their order, round after round. A log is what the newest file says
+// that is about its lap, also if that has no record of it.
+
+// Laps is how many a round has. It is part of the format.
+const Laps = 8
+
+// Whole is the Lap of a checkpoint that has all logs; the others are 1 to Laps.
+const Whole = 0
+
+// LapOf is the lap of a log. Partitions that follow each other share one, for their inodes share blocks: scattered,
+// each would be written in every lap.
+func LapOf(tp protocol.TopicPartition) uint8 {
+	const lapRun = 64
+	const golden = 0x9e3779b97f4a7c15 // Knuth's multiplicative hash
+	return 1 + uint8((le.Uint64(tp.Topic[8:])+uint64(tp.Partition/lapRun))*golden>>61)
+}
+
+// Checkpoint is one file, read.
+type Checkpoint struct {
+	Path string
+	Head
+	Records []Record
+}
+
+// Combine sorts the files by opening, core and age, and takes out of each the records that a newer one stands for. A
+// whole checkpoint's Replay and Clean become those of it and its laps together. The error names a file that is lost.
+func Combine(dir string, files []*Checkpoint) error {
+	slices.SortFunc(files, func(a, b *Checkpoint) int {
+		return cmp.Or(cmp.Compare(a.OpenEpoch, b.OpenEpoch), cmp.Compare(a.Core, b.Core),
+			cmp.Compare(a.Number, b.Number))
+	})
+	for len(files) > 0 {
+		first, n := files[0], 1
+		for n < len(files) && files[n].OpenEpoch == first.OpenEpoch && files[n].Core == first.Core {
+			n++
+		}
+		if lap, ok := combine(files[:n]); !ok {
+			return Corrupt(CheckpointPath(dir, first.OpenEpoch, int(first.Core), lap), 0, "missing")
+		}
+		files = files[n:]
+	}
+	return nil
+}
+
+// combine is Combine for one core.
+func combine(files []*Checkpoint) (missing uint8, ok bool) {
+	at := slices.IndexFunc(files, func(c *Checkpoint) bool { return c.Lap == Whole })
+	if at < 0 {
+		return Whole, false
+	}
+	for _, c := range files[:at] { // their removal was cut short
+		c.Records = nil
+	}
+	whole, laps := files[at], files[at+1:]
+	if len(laps) == 0 {
+		return 0, true
+	}
+	done := laps[len(laps)-1].Number - whole.Number
+	var have [1 + Laps]bool
+	for _, c := range laps {
+		age := c.Number - whole.Number
+		have[c.Lap] = age+Laps > done && uint64(c.Lap) == (age-1)%Laps+1
+	}
+	if i := slices.Index(have[1:1+min(done, Laps)], false); i >= 0 {
+		return uint8(1 + i), false
+	}
+	whole.Records = slices.DeleteFunc(whole.Records, func(r Record) bool { return have[LapOf(r.TP)] })
+	if whole.Clean = false; done >= Laps {
+		whole.Replay = laps[0].Replay
+	}
+	return 0, true
+}

@@ -1,0 +1,67 @@
+package broker
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// noise is the value of a record: it follows from its place.
+func noise(partition int32, offset int64, size int) []byte {
+	b := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{byte(partition), byte(partition >> 8), byte(offset), byte(offset >> 8)}).Read(b)
+	return b
+}
+
+// Checkpoints go in laps, and large batches stay in their receive buffers. After a kill all of it is there.
+func TestKillBetweenLaps(t *testing.T) {
+	const partitions, small, large = 2100, 3000, 400_000
+	args := []string{"--cores", "1", "--set", "journal.max.bytes=100663296"}
+	p := Start(t, "", args...)
+	c := client(t, p, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	createTopic(t, c, "laps", partitions, nil)
+	var ends [partitions]int64
+	record := func(partition int32, size int) *kgo.Record {
+		ends[partition]++
+		return &kgo.Record{Topic: "laps", Partition: partition, Value: noise(partition, ends[partition]-1, size)}
+	}
+	sent, ctx := 0, within(t, 3*time.Minute)
+	sendLarge := func() {
+		for i := range int32(20) {
+			must(t, c.ProduceSync(ctx, record(i%3, large+int(i))).FirstErr())
+			sent++
+		}
+	}
+	sendLarge()
+	if n := p.metric(t, "millrace_core_copied_bytes_total", `to="tail"`); n < large || n > 2*large {
+		t.Errorf("%.0f bytes were copied to tails: the first batch should be, and no other", n)
+	}
+	for laps := []string(nil); len(laps) < 8; laps, _ = filepath.Glob(filepath.Join(p.Dir, "checkpoint", "*-*-?")) {
+		var all []*kgo.Record
+		for i := range int32(partitions) {
+			all = append(all, record(i, small))
+		}
+		must(t, c.ProduceSync(ctx, all...).FirstErr())
+		sent += partitions
+		sendLarge()
+	}
+	p.Kill()
+	verified(t, p.Dir)
+	p = Start(t, p.Dir, args...)
+	for r := reader(t, p, "laps"); sent > 0; {
+		f := r.PollFetches(ctx)
+		must(t, f.Err())
+		for _, got := range f.Records() {
+			if n := len(got.Value); n < small || !bytes.Equal(got.Value, noise(got.Partition, got.Offset, n)) {
+				t.Fatalf("partition %d has something else at %d", got.Partition, got.Offset)
+			}
+			sent--
+		}
+	}
+	p.Stop(t)
+	verified(t, p.Dir)
+}
