@@ -17,7 +17,7 @@ const (
 	// saved is what a MiB costs less from the page cache than read by O_DIRECT, checked and copied.
 	saved = 250 * time.Microsecond
 	// earned of that pays for new pages.
-	earned = saved / 2
+	earned = saved * 3 / 4
 	// mostDebt buys some 50 MB of the dearest ones.
 	mostDebt = 100 * time.Millisecond
 	// After mostDear fills in a row it is not new pages that are dear: one of tryEach is filled all the same.

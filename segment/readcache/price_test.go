@@ -14,7 +14,7 @@ func TestPrice(t *testing.T) {
 		filled, kept    [2]int        // at least, at most
 	}{
 		"huge pages":       {200 * us, 200 * us, [2]int{windows, windows}, [2]int{windows, windows}},
-		"memory is lazy":   {4000 * us, 100 * us, [2]int{windows, windows}, [2]int{windows / 20, windows / 10}},
+		"memory is lazy":   {4000 * us, 100 * us, [2]int{windows, windows}, [2]int{windows / 10, windows / 8}},
 		"all of them dear": {600 * us, 600 * us, [2]int{mostDear + 1, windows / 50}, [2]int{mostDear, windows / 50}},
 	} {
 		var p Price
