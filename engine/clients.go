@@ -21,8 +21,9 @@ func (c *Core) newConns() *conn.Set {
 		StallMillis: c.cfg.StallMillis, MemoryBytes: c.cfg.MemoryBytes,
 		LoginTimeout: time.Duration(c.cfg.LoginMillis) * time.Millisecond,
 		Yield:        func(n int) bool { return c.shard != nil && c.shard.Yield(n) },
-		Align:        c.align, AlignFrom: cmp.Or(c.cfg.alignFrom, alignFrom),
-		Short: c.memoryShort,
+		Short:        c.memoryShort,
+		Align:        c.align,
+		AlignFrom:    cmp.Or(c.cfg.alignFrom, alignFrom),
 		Gone: func(host string, listener int32) {
 			c.changed.conns--
 			c.call(0, func(c *Core) { c.net.CountOut(host, listener) })

@@ -5,8 +5,8 @@ import (
 	"millrace/protocol/hot"
 )
 
-// alignFrom is from which size on frames are aligned. Each becomes a chunk and a write of its own: with
-// smaller ones that costs more than their copy.
+// alignFrom is from which size on frames are aligned. That takes one receive more, and a chunk for each: the copy of a
+// smaller one is hardly dearer.
 const alignFrom = 256 << 10
 
 // align is conn.Core.Align. It only guesses from what the client says: the request is checked when it is whole.

@@ -66,7 +66,7 @@ func (s *Set) align(cn *Conn) {
 	}
 }
 
-// leaveAligned follows a aligned frame that was served. What lies behind it is the log's to fill, if that has taken the
+// leaveAligned follows such a frame that was served. What lies behind it is the log's to fill, if that has taken the
 // buffer or may yet.
 func (s *Set) leaveAligned(cn *Conn) {
 	if cn.in.align.aligned = false; cn.in.buf.Refs() > 1 || cn.in.buf.Mark == markGiven {
