@@ -253,7 +253,7 @@ func (j *Journal) Made(m Made) error {
 	}
 	j.making = making{}
 	if m.err != nil {
-		j.retryAt = j.now.Add(retryMake)
+		j.retryAt, j.busy = j.now.Add(retryMake), false // then only for a file that is needed
 		return m.err
 	}
 	if m.whole {
