@@ -74,12 +74,19 @@ func (r *lapRig) lapFiles() (paths []string) {
 
 func TestLapsWriteEachLogLessOften(t *testing.T) {
 	r := newLapRig(t)
-	r.until(40)
 	s := r.shards[0]
+	s.checkpoint.state = checkpointWriting // as behind a slow disk: the journal grows to its limit
+	r.write(func(w *checkpointer) bool {
+		if total, _ := s.j.Size(); total >= r.o.JournalMax*15/16 {
+			w.state = checkpointIdle
+		}
+		return w.state == checkpointIdle
+	})
+	r.until(40)
 	rounds, from := s.Stats().Checkpoints, s.j.Committed()
 	r.until(40 + 3*manifest.Laps)
 	each := float64(s.j.Committed()-from) / float64(s.Stats().Checkpoints-rounds)
-	if total, _ := s.j.Size(); total < r.o.JournalMax*15/16 || each < 0.7*float64(total) {
+	if total, _ := s.j.Size(); each < 0.7*float64(total) {
 		t.Errorf("a round for %.0f bytes of a journal of %d", each, total)
 	}
 	r.stop()

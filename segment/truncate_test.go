@@ -299,7 +299,6 @@ func TestTruncateMany(t *testing.T) {
 	r := newRig(t, 2)
 	const logs = 3000
 	r.budget, r.o.JournalMax = 256<<20, 64<<20
-	r.o.LapsFrom = 2 * logs // for laps the journal would grow, and each of its files is an edit, too
 	r.topic(1, logs+1, DefaultConfig())
 	r.open()
 	s := r.shards[0]

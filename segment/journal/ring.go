@@ -28,7 +28,6 @@ type ring struct {
 	retryAt  clock.Instant // of making, after an error
 	want     int64         // the largest request that had to wait for room
 	numbered uint64        // files that were made
-	busy     bool          // the last one was filled quickly
 }
 
 // Dir is where the journal files of a data directory are, if no other is set.
@@ -47,7 +46,6 @@ func (j *Journal) nextFile() bool {
 	if j.cur != nil { // also without another: a checkpoint gives it back
 		j.used = append(j.used, j.cur)
 		j.usedSize += j.cur.size
-		j.busy = j.now.Sub(j.cur.begun) < quickFill
 		j.cur = nil
 	}
 	if len(j.free) == 0 {
@@ -156,11 +154,11 @@ func (j *Journal) Behind(bytes int64) bool {
 func (j *Journal) Failing() bool { return j.retryAt > j.now }
 
 const (
-	FirstFile  = 8 << 20  // quickly made, so that a first start is
-	maxGrowth  = 64 << 20 // of a file made because the ring runs short
-	largeFiles = 16       // a large ring has so many at least: it is nearly full, and they go back one by one
-	quickFill  = 10 * time.Second
-	retryMake  = time.Second / 2
+	FirstFile = 8 << 20  // quickly made, so that a first start is
+	maxGrowth = 64 << 20 // of a file made because the ring runs short
+	lapFiles  = 16       // a full ring has so many at least where checkpoints go in laps
+	quickFill = 10 * time.Second
+	retryMake = time.Second / 2
 
 	// A file is prewritten in steps. Nobody waits for most files: small steps with
 	// pauses keep the disk free for commits. Where the ring runs out, large ones.
@@ -187,11 +185,11 @@ type Made struct {
 }
 
 // Make is called every turn, after Commit. It returns the next step of making a file when the ring
-// runs short of free ones, nil: nothing is due. stop gives a file up that is on its way. large: a busy ring grows
-// as far as it may, for checkpoints are dear.
-func (j *Journal) Make(stop, large bool) func() Made {
+// runs short of free ones, nil: nothing is due. stop gives a file up that is on its way. laps: checkpoints give
+// files back one by one, so that these should be small.
+func (j *Journal) Make(stop, laps bool) func() Made {
 	defer j.freeSooner()
-	if !j.making.on && (j.Failing() || stop || !j.grow(large)) {
+	if !j.making.on && (j.Failing() || stop || !j.grow(laps)) {
 		return nil
 	}
 	m := &j.making
@@ -211,19 +209,19 @@ func (j *Journal) Make(stop, large bool) func() Made {
 }
 
 // grow begins a file if one is needed and there may be more.
-func (j *Journal) grow(large bool) bool {
+func (j *Journal) grow(laps bool) bool {
 	limit := max(j.o.Max, 2*j.want+4*int64(len(j.gather.mem)))
 	if j.cur != nil { // one from a start with other settings may be all that is allowed, and could never be left
 		limit = max(limit, j.cur.size+j.o.File)
 	}
 	short := len(j.free) == 0 && (j.cur == nil || j.now.Sub(j.cur.begun) < quickFill ||
 		j.cur.left() < j.cur.size/2)
-	if !short && j.want <= j.Room() && !(large && j.busy) {
+	if !short && j.want <= j.Room() {
 		return false
 	}
 	size := min(j.total/2, maxGrowth)
-	if large {
-		size = min(size, j.o.Max/largeFiles)
+	if laps {
+		size = min(size, j.o.Max/lapFiles)
 	}
 	size = max(size, j.o.File, 2*j.want)
 	size = floor(min(size, limit-j.total))
@@ -253,7 +251,7 @@ func (j *Journal) Made(m Made) error {
 	}
 	j.making = making{}
 	if m.err != nil {
-		j.retryAt, j.busy = j.now.Add(retryMake), false // then only for a file that is needed
+		j.retryAt = j.now.Add(retryMake)
 		return m.err
 	}
 	if m.whole {
