@@ -152,26 +152,16 @@ func (s *survey) checkpoints() {
 			}
 		}
 	}
-	s.t.failed(dir, manifest.Combine(s.dir, all))
-	found, clean := map[uint64]int{}, map[uint64]int{}
+	set, err := manifest.Combine(s.dir, all)
+	s.t.failed(dir, err)
+	s.records, s.replay, s.relied, s.base = set.Records, set.Replay, set.Relies, set.Base
+	s.clean = set.Clean && s.base == s.state.OpenEpoch
 	for _, c := range all {
 		for i := range c.Records {
-			r := &c.Records[i]
-			if have := s.records[r.TP]; have == nil || have.Older(r) {
-				s.records[r.TP], s.from[r.TP] = r, c.Path
+			if r := &c.Records[i]; s.records[r.TP] == r {
+				s.from[r.TP] = c.Path
 			}
 		}
-		if s.relied = max(s.relied, c.Generation); c.Lap != manifest.Whole {
-			continue
-		}
-		epoch := c.OpenEpoch
-		if found[epoch]++; c.Clean {
-			clean[epoch]++
-		}
-		if found[epoch] == int(c.Cores) && epoch >= s.base {
-			s.base, s.clean = epoch, clean[epoch] == found[epoch] && epoch == s.state.OpenEpoch
-		}
-		s.replay[c.Journal] = c.Replay
 	}
 	if s.base < s.state.Complete {
 		s.t.bad(dir, 0, "checkpoints of opening %d are missing", s.state.Complete)

@@ -32,27 +32,62 @@ type Checkpoint struct {
 	Records []Record
 }
 
-// Combine sorts the files by opening, core and age, and takes out of each the records that a newer one stands for. A
-// whole checkpoint's Replay and Clean become those of it and its laps together. The error names a file that is lost.
-func Combine(dir string, files []*Checkpoint) error {
+// Combined is what the checkpoints of a directory say together.
+type Combined struct {
+	Records map[protocol.TopicPartition]*Record // the newest of each log
+	Replay  map[JournalID]uint64                // first commit of each that is still needed
+	Relies  uint64                              // on this generation of the manifest
+	Newest  uint64                              // opening that has any
+	Base    uint64                              // newest one in which all cores have theirs; 0: none
+	Clean   bool                                // a clean stop wrote those
+}
+
+// Combine sorts the files by opening, core and age, and takes out of each the records that a newer one stands for. The
+// error names the first file that is lost; the result is then that of the others.
+func Combine(dir string, files []*Checkpoint) (all Combined, err error) {
 	slices.SortFunc(files, func(a, b *Checkpoint) int {
 		return cmp.Or(cmp.Compare(a.OpenEpoch, b.OpenEpoch), cmp.Compare(a.Core, b.Core),
 			cmp.Compare(a.Number, b.Number))
 	})
-	for len(files) > 0 {
-		first, n := files[0], 1
-		for n < len(files) && files[n].OpenEpoch == first.OpenEpoch && files[n].Core == first.Core {
+	for rest := files; len(rest) > 0; {
+		first, n := rest[0], 1
+		for n < len(rest) && rest[n].OpenEpoch == first.OpenEpoch && rest[n].Core == first.Core {
 			n++
 		}
-		if lap, ok := combine(files[:n]); !ok {
-			return Corrupt(CheckpointPath(dir, first.OpenEpoch, int(first.Core), lap), 0, "missing")
+		if lap, ok := combine(rest[:n]); !ok && err == nil {
+			err = Corrupt(CheckpointPath(dir, first.OpenEpoch, int(first.Core), lap), 0, "missing")
 		}
-		files = files[n:]
+		rest = rest[n:]
 	}
-	return nil
+	return merge(files), err
 }
 
-// combine is Combine for one core.
+// merge takes sorted files whose laps are combined.
+func merge(files []*Checkpoint) Combined {
+	all := Combined{Records: map[protocol.TopicPartition]*Record{}, Replay: map[JournalID]uint64{}}
+	cores, clean := 0, true // of the newest opening so far
+	for _, c := range files {
+		for i := range c.Records {
+			r := &c.Records[i]
+			if have := all.Records[r.TP]; have == nil || have.Older(r) {
+				all.Records[r.TP] = r
+			}
+		}
+		if all.Relies = max(all.Relies, c.Generation); c.Lap != Whole {
+			continue
+		}
+		if c.OpenEpoch != all.Newest {
+			all.Newest, cores, clean = c.OpenEpoch, 0, true
+		}
+		all.Replay[c.Journal] = c.Replay
+		if cores, clean = cores+1, clean && c.Clean; cores == int(c.Cores) {
+			all.Base, all.Clean = c.OpenEpoch, clean
+		}
+	}
+	return all
+}
+
+// combine takes the files of one core. The whole checkpoint gets the Replay and Clean of it and its laps together.
 func combine(files []*Checkpoint) (missing uint8, ok bool) {
 	at := slices.IndexFunc(files, func(c *Checkpoint) bool { return c.Lap == Whole })
 	if at < 0 {

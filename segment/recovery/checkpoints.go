@@ -5,15 +5,11 @@ import (
 	"path/filepath"
 
 	"millrace/internal/parallel"
-	"millrace/protocol"
-	"millrace/segment/journal"
 	"millrace/segment/manifest"
 )
 
 // ReadCheckpoints keeps the newest record of every log.
 func (d *Directory) ReadCheckpoints() error {
-	d.replay = map[journal.ID]uint64{}
-	d.Records = map[protocol.TopicPartition]*manifest.Record{}
 	dir := manifest.Dir(d.o.Dir)
 	names, err := d.o.FS.List(dir)
 	if err != nil {
@@ -28,36 +24,19 @@ func (d *Directory) ReadCheckpoints() error {
 		all = append(all, &manifest.Checkpoint{Path: filepath.Join(dir, name)})
 	}
 	err = parallel.Do(len(all), d.o.Workers(8), func(i int) error { return d.readCheckpoint(all[i]) })
-	if err == nil {
-		err = manifest.Combine(d.o.Dir, all)
-	}
 	if err != nil {
 		return err
 	}
-	found, clean := map[uint64]int{}, map[uint64]bool{}
-	for _, c := range all {
-		for k := range c.Records {
-			r := &c.Records[k]
-			if have := d.Records[r.TP]; have == nil || have.Older(r) {
-				d.Records[r.TP] = r
-			}
-		}
-		if d.relied = max(d.relied, c.Generation); c.Lap != manifest.Whole {
-			continue
-		}
-		epoch := c.OpenEpoch
-		clean[epoch] = c.Clean && (found[epoch] == 0 || clean[epoch])
-		found[epoch]++
-		d.seen = max(d.seen, epoch)
-		if found[epoch] == int(c.Cores) {
-			d.Base = max(d.Base, epoch)
-		}
-		d.replay[c.Journal] = c.Replay
+	set, err := manifest.Combine(d.o.Dir, all)
+	if err != nil {
+		return err
 	}
+	d.Records, d.replay, d.relied, d.Base = set.Records, set.Replay, set.Relies, set.Base
+	d.seen = max(d.seen, set.Newest)
 	if d.Base < d.State.Complete {
 		return manifest.Corrupt(dir, 0, fmt.Sprintf("checkpoints of opening %d are missing", d.State.Complete))
 	}
-	d.Clean = d.Base > 0 && clean[d.Base] && d.Base == d.seen
+	d.Clean = set.Clean && d.Base == d.seen
 	return nil
 }
 
