@@ -22,8 +22,7 @@ func (l *Log) Alignment(size int) (at int, ok bool) {
 //
 //hot:noalloc
 func (s *Shard) AppendReceived(l *Log, v batch.View, in *arena.Buf, epoch int32, now int64) (base int64, taken bool) {
-	base = l.marks.End
-	v.Stamp(base, epoch)
+	base = l.stamp(v, epoch)
 	s.append(l, v, in, now)
 	_, inside := in.Offset(v)
 	return base, inside && l.tail.last().buf == in

@@ -14,9 +14,14 @@ import (
 //
 //hot:noalloc
 func (s *Shard) AppendLeader(l *Log, v batch.View, epoch int32, now int64) (base int64, seq Seq) {
-	base = l.marks.End
-	v.Stamp(base, epoch) // outside the CRC range: nothing to rehash
+	base = l.stamp(v, epoch)
 	return base, s.append(l, v, nil, now)
+}
+
+// stamp gives a batch its place at the log's end. That is outside the CRC's range: nothing is hashed again.
+func (l *Log) stamp(v batch.View, epoch int32) (base int64) {
+	v.Stamp(l.marks.End, epoch)
+	return l.marks.End
 }
 
 // AppendReplica stages one batch as its leader has it, offsets and epoch included. It follows

@@ -129,17 +129,7 @@ func (s *Shard) flush(out *Effects) {
 		s.full = false // try again; another error sets it anew
 	}
 	f := &s.fl
-	total, used := s.j.Size()
-	f.large = min(max(busyPiece, 2*s.j.Last().Bytes), largestPiece)
-	f.pace(2*used > total, s.draining || s.recovering || s.mem.pressed || s.nearlyFull())
-	if f.many && f.batches == 1 && s.checkpointLags(slightly) {
-		if f.batches, f.batch = fewFlushing, batchBytes; s.checkpointLags(far) {
-			f.batches = maxBatches
-		}
-	}
-	if f.most == 1 {
-		f.alternate(s.j.Last())
-	}
+	s.paceFlushes()
 	for f.queue.Len() > 0 {
 		if f.many {
 			s.flushBatches()
@@ -155,35 +145,48 @@ func (s *Shard) flush(out *Effects) {
 	}
 }
 
-// pace says how many pieces of which size may fly. half: so much of the journal is used.
-func (f *flusher) pace(half, hurry bool) {
-	f.most, f.piece, f.room = 1, calmPiece, busyPiece
-	f.batches, f.batch = 1, calmBatch
-	logs := f.queue.Len()
-	some := min(logs, 64)
-	debt := int64(0)
-	for i := range some {
-		l := *f.queue.At(i)
-		debt += l.goalAbs - l.flushedAbs
-	}
-	f.many = logs >= manyLogs && debt/int64(some) <= smallDebt
-	if logs == 0 || debt*int64(logs)/int64(some) < busyDebt {
-		return
-	}
+// paceFlushes says how many pieces and batches of which size may fly.
+func (s *Shard) paceFlushes() {
+	f, last := &s.fl, s.j.Last()
+	f.large = min(max(busyPiece, 2*last.Bytes), largestPiece)
+	debt, small := f.debt()
+	f.many = small && f.queue.Len() >= manyLogs
 	f.most, f.piece, f.room = manyFlushing, f.large, fewFlushing*busyPiece
-	if half {
+	if total, used := s.j.Size(); debt < busyDebt {
+		f.alternate(last)
+	} else if 2*used > total {
 		f.room = maxFlushing * busyPiece
 	}
 	// Many batches at a time leave the disk no moment for commits: that is for when these would stop anyway.
-	if hurry {
+	hurry := debt >= busyDebt && (s.draining || s.recovering || s.mem.pressed || s.nearlyFull())
+	switch {
+	case hurry || s.checkpointLags(far):
 		f.batches, f.batch = maxBatches, batchBytes
+	case s.checkpointLags(slightly):
+		f.batches, f.batch = fewFlushing, batchBytes
+	default:
+		f.batches, f.batch = 1, calmBatch
 	}
+}
+
+// debt estimates from the first logs of the queue how many bytes wait, and whether those are small ones.
+func (f *flusher) debt() (bytes int64, small bool) {
+	logs := f.queue.Len()
+	if logs == 0 {
+		return 0, false
+	}
+	some := min(logs, 64)
+	for i := range some {
+		l := *f.queue.At(i)
+		bytes += l.goalAbs - l.flushedAbs
+	}
+	return bytes * int64(logs) / int64(some), bytes/int64(some) <= smallDebt
 }
 
 // alternate lets a commit wait behind one piece at most, though many logs fill theirs at the same time. Pieces grow
 // with commits, so that they keep up, and are as few as who waits for such commits hardly notices.
 func (f *flusher) alternate(c journal.Sent) {
-	f.piece = min(max(calmPiece, commitsInPiece*c.Bytes), f.large)
+	f.most, f.piece, f.room = 1, min(max(calmPiece, commitsInPiece*c.Bytes), f.large), busyPiece
 	if c.Flying && c.Sequence == f.beside {
 		f.most = 0
 	}
