@@ -73,7 +73,7 @@ func (s *Shard) handToPages() {
 		if x.direct || !s.mem.giveUp(c) {
 			return
 		}
-		x.cold.GivenElsewhere(from, to)
+		x.cold.Given(from, to)
 	}
 }
 
@@ -164,11 +164,12 @@ func (rd *reader) looked(f fill, here bool) {
 // first to go: it stays where memory is free, and pushes nothing out that is read more than once.
 func (rd *reader) passed(g *seg, from, to int64) {
 	x := rd.of(g)
+	again := x.cold.WasRead(from)
 	x.cold.Given(from, to)
 	if x.pages == nil {
 		return
 	}
-	rd.price.Served(to - from)
+	rd.price.Served(to-from, again)
 	for buf := x.cold.At(from); buf != nil && buf.End() <= to; buf = x.cold.At(buf.End()) {
 		if mem, first := buf.Passed(to); first {
 			p := x.pages

@@ -47,7 +47,7 @@ type past struct {
 
 const pastPiece = 1 << 20
 
-// WasRead says whether what lies at pos was read into a buffer before, as far as is known.
+// WasRead says whether a reader has got what lies at pos before, as far as is known.
 func (f *File) WasRead(pos int64) bool {
 	i := int(pos / pastPiece)
 	return i < len(f.past) && f.past[i].read
@@ -55,16 +55,11 @@ func (f *File) WasRead(pos int64) bool {
 
 // Given notes that a reader has got [from, to).
 func (f *File) Given(from, to int64) {
-	for i := int(from / pastPiece); i < min(int(to/pastPiece), len(f.past)); i++ {
+	f.remember(int(to / pastPiece))
+	for i := from / pastPiece; i < to/pastPiece; i++ {
 		p := &f.past[i]
 		p.read, p.awaited, p.early = true, false, false
 	}
-}
-
-// GivenElsewhere is Given for bytes that were never read from the file.
-func (f *File) GivenElsewhere(from, to int64) {
-	f.remember(int(to / pastPiece))
-	f.Given(from, to)
 }
 
 // remember makes room for the past of pieces up to that one.

@@ -16,12 +16,14 @@ type Price struct {
 const (
 	// saved is what a MiB costs less from the page cache than read by O_DIRECT, checked and copied.
 	saved = 250 * time.Microsecond
-	// earned of that pays for new pages.
-	earned = saved * 3 / 4
+	// So much of that pays for new pages, when a MiB is read for the first time and when again. They take the disk's
+	// time, too: a second pass must gain more from those that the first has bought than it loses to its own.
+	earned, earnedAgain = saved * 3 / 4, saved / 5
 	// mostDebt buys some 50 MB of the dearest ones.
 	mostDebt = 100 * time.Millisecond
 	// After mostDear fills in a row it is not new pages that are dear: one of tryEach is filled all the same.
-	mostDear, tryEach = 64, 256
+	// The last few of them take old pages, or that could not be told.
+	mostDear, tryEach, lastFew = 64, 256, 8
 )
 
 // Filled takes the processor time of a fill of n bytes.
@@ -34,8 +36,14 @@ func (p *Price) Filled(cost time.Duration, n int64) {
 	p.debt = min(p.debt+cost, 2*mostDebt)
 }
 
-// Served says that a reader has got n bytes.
-func (p *Price) Served(n int64) { p.debt = max(p.debt-earned*time.Duration(n)>>20, 0) }
+// Served says that a reader has got n bytes, and whether another had them before.
+func (p *Price) Served(n int64, again bool) {
+	share := earned
+	if again {
+		share = earnedAgain
+	}
+	p.debt = max(p.debt-share*time.Duration(n)>>20, 0)
+}
 
 // Pays says whether to fill a window is worth it. What is read again is read by many, as a rule.
 func (p *Price) Pays(again bool) bool {
@@ -47,4 +55,6 @@ func (p *Price) Pays(again bool) bool {
 }
 
 // Grows says whether a window may take new pages.
-func (p *Price) Grows() bool { return p.debt < mostDebt }
+func (p *Price) Grows() bool {
+	return p.debt < mostDebt && (p.dear < mostDear-lastFew || p.dear >= mostDear)
+}

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestPrice: one pass over 10 GB on three kinds of hosts.
+// TestPrice: one pass over 10 GB on four kinds of hosts.
 func TestPrice(t *testing.T) {
 	const window, windows = 2 << 20, 5000
 	const us = time.Microsecond
@@ -15,7 +15,8 @@ func TestPrice(t *testing.T) {
 	}{
 		"huge pages":       {200 * us, 200 * us, [2]int{windows, windows}, [2]int{windows, windows}},
 		"memory is lazy":   {4000 * us, 100 * us, [2]int{windows, windows}, [2]int{windows / 10, windows / 8}},
-		"all of them dear": {600 * us, 600 * us, [2]int{mostDear + 1, windows / 50}, [2]int{mostDear, windows / 50}},
+		"a little lazy":    {800 * us, 100 * us, [2]int{windows, windows}, [2]int{windows * 9 / 10, windows}},
+		"all of them dear": {600 * us, 600 * us, [2]int{mostDear + 1, windows / 50}, [2]int{mostDear - lastFew, windows / 50}},
 	} {
 		var p Price
 		filled, kept := 0, 0
@@ -27,7 +28,7 @@ func TestPrice(t *testing.T) {
 				}
 				p.Filled(cost, window)
 			}
-			p.Served(window)
+			p.Served(window, false)
 		}
 		if filled < host.filled[0] || filled > host.filled[1] || kept < host.kept[0] || kept > host.kept[1] {
 			t.Errorf("%s: %d windows filled, %d of them with new pages", name, filled, kept)
@@ -35,5 +36,25 @@ func TestPrice(t *testing.T) {
 		if !p.Pays(true) {
 			t.Errorf("%s: no window for what is read again", name)
 		}
+	}
+}
+
+// A pass over what was read before spends about a quarter as much on new pages.
+func TestPriceOfLaterPasses(t *testing.T) {
+	const window, windows = 2 << 20, 50_000
+	kept := func(again bool) (n int) {
+		var p Price
+		for range windows {
+			cost := 100 * time.Microsecond
+			if p.Grows() {
+				cost, n = 4*time.Millisecond, n+1
+			}
+			p.Filled(cost, window)
+			p.Served(window, again)
+		}
+		return n
+	}
+	if first, later := kept(false), kept(true); later < first/5 || later > first/3 {
+		t.Errorf("%d windows with new pages in the first pass, %d in a later one", first, later)
 	}
 }
