@@ -15,6 +15,8 @@ const (
 	// A commit moves its mean by so small a part of the difference. Of the usual way there are many, and a few that
 	// met a stall must not outweigh them: the dearer way would be kept for thousands.
 	stepWeight, trialWeight = 64, 8
+	// stepGain, in ns, is some ten times what two steps cost more. Who saves that need not save half.
+	stepGain = 300_000
 )
 
 // syncMode chooses how a shard's commits are made durable.
@@ -71,6 +73,6 @@ func (st *syncMode) took(nanos int64) {
 	if st.two {
 		st.two = two < one
 	} else { // the dearer way must be clearly quicker
-		st.two = two < one/2
+		st.two = two < one/2 || two < min(one-stepGain, one*3/4)
 	}
 }

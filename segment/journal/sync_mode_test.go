@@ -27,6 +27,8 @@ func TestStepsFollowWhatIsQuicker(t *testing.T) {
 		{"busy", 2_500_000, 250_000, many - many/stepReturn},
 		{"idle again", 80_000, 105_000, many / stepTrial},
 		{"nearly the same", 100_000, 95_000, many / stepTrial},
+		{"a slow disk, nearly the same", 5_000_000, 4_500_000, many / stepTrial},
+		{"busy, behind a slow disk", 1_400_000, 900_000, many - many/stepReturn},
 		{"two are quicker", 100_000, 40_000, many - many/stepReturn},
 	} {
 		run(many, phase.one, phase.two) // to find out
