@@ -184,9 +184,14 @@ func (f *flusher) debt() (bytes int64, small bool) {
 }
 
 // alternate lets a commit wait behind one piece at most, though many logs fill theirs at the same time. Pieces grow
-// with commits, so that they keep up, and are as few as who waits for such commits hardly notices.
+// with commits, so that they keep up, and are as few as who waits for such commits hardly notices. Where the disk has
+// time to spare they are spread over most commits instead: a flush takes as long as what was written before it.
 func (f *flusher) alternate(c journal.Sent) {
-	f.most, f.piece, f.room = 1, min(max(calmPiece, commitsInPiece*c.Bytes), f.large), busyPiece
+	piece := commitsInPiece * c.Bytes
+	if c.Timed {
+		piece = int(ceil(int64(c.Bytes + c.Bytes/2)))
+	}
+	f.most, f.piece, f.room = 1, min(max(calmPiece, piece), f.large), busyPiece
 	if c.Flying && c.Sequence == f.beside {
 		f.most = 0
 	}

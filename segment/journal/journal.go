@@ -180,10 +180,13 @@ type Sent struct {
 	Sequence uint64
 	Bytes    int // whole blocks
 	Flying   bool
+	Timed    bool // it and some before it began by the clock: the disk has time to spare
 }
 
 // Last is the newest one.
-func (j *Journal) Last() Sent { return Sent{j.commits, j.padded, j.flying != nil} }
+func (j *Journal) Last() Sent {
+	return Sent{j.commits, j.padded, j.flying != nil, j.pace.timed == paceSure}
+}
 
 // Quiet says that all entries are durable.
 func (j *Journal) Quiet() bool { return !j.Writing() && j.queue.Len() == 0 }
