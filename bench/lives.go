@@ -55,7 +55,12 @@ func least(figure string, v float64) record.Asked { return record.Asked{Figure: 
 var both = []string{durable, before, kafkaPlain}
 
 func (b *brokers) partitionLoads() []*record.Load {
+	spread := alone(0, "spread", "100 B × 64 per batch, 4 × 32 in flight, over "+manyTitle,
+		"bin/loadgen run bench/scenarios/"+shortFile+" --only spread --partitions 10000", []string{durable, before},
+		b.spread, goal(record.Bytes), least(record.SpreadShare, 0.8), goal(record.P99), goal(record.Resident))
+	spread.Length = 25 * time.Second // some ten times what the journals hold
 	return []*record.Load{
+		spread,
 		alone(0, "many", manyTitle, manyHow, both, b.many, goal(record.Creation), most(record.Resident, 150e6),
 			most(record.Descriptors, 20_000), goal(record.IdleCPU), goal(record.Messages), least(record.ManyShare, 0.8),
 			most(record.StartKilled, 1), most(record.Stop, 5), most(record.StartClean, 1)),
@@ -206,12 +211,38 @@ func (b *brokers) many(ctx context.Context, c *record.Experiment, l *record.Load
 		if err != nil || spread.Failed != "" {
 			return spread, err
 		}
-		rate := func(x *record.Sample) float64 { return float64(x.Run.Acked) / x.Run.Seconds }
 		spread.Figures = s.Figures
 		spread.Figures[record.ManyShare] = rate(spread) / rate(six)
 		spread.Disturb(six.Disturbed)
 		return spread, nil
 	})
+}
+
+func rate(x *record.Sample) float64 { return float64(x.Run.Acked) / x.Run.Seconds }
+
+// spread: batches over 8 partitions, and then over 10 000, which would hold the 8 back if they were there already.
+// Before each as much is written as makes the files and lets the journal grow.
+func (b *brokers) spread(ctx context.Context, c *record.Experiment, l *record.Load, v *record.Variant,
+	round int) (*record.Sample, error) {
+	p, err := b.begin(ctx, c, v, fmt.Sprintf("spread-%d", round))
+	defer discard(p.n)
+	if err != nil {
+		return nil, err
+	}
+	var over [2]*record.Sample
+	for i, partitions := range []string{"8", "10000"} {
+		topic := []string{"--topic", "over-" + partitions, "--partitions", partitions}
+		if _, err := p.run(ctx, "spread", append(topic, "--max-bytes", "1GB", "--duration", "5m")...); err != nil {
+			return nil, err
+		}
+		if over[i], err = p.run(ctx, "spread", append(topic, "--duration", c.For(l).String())...); err != nil {
+			return nil, err
+		}
+	}
+	few, many := over[0], over[1]
+	many.Figures = map[string]float64{record.SpreadShare: rate(many) / rate(few)}
+	many.Disturb(few.Disturbed)
+	return many, nil
 }
 
 // huge: ten times as many, idle.

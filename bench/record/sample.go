@@ -132,6 +132,7 @@ const (
 	WideCommits   = "commits of eight offsets per second of the broker's CPU"
 	Handshakes    = "TLS handshakes per second of the broker's CPU"
 	ManyShare     = "throughput over many ÷ over six"
+	SpreadShare   = "throughput over 10 000 ÷ over 8"
 	Beside        = "p99 beside a reader of old data ÷ alone"
 	OldBytes      = "old data read"
 	OldCost       = "broker's CPU per GB of old data"
@@ -209,6 +210,7 @@ var Figures = []Figure{
 	{WideCommits, Throughput, "", true, false, nil},
 	{Handshakes, Throughput, "", true, false, nil},
 	{ManyShare, Throughput, "", true, false, nil},
+	{SpreadShare, Throughput, "", true, false, nil},
 	{Beside, Latency, "", false, true, nil},
 	{OldBytes, Throughput, "byterate", true, false, nil},
 	{OldCost, Cost, "CPU-s", false, false, nil},

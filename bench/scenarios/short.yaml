@@ -13,6 +13,7 @@ loads:
      size: 1024, max-bytes: 8GB}
   - {name: half, mode: produce, topic: short, create: true, delete: true, connections: 4, in-flight: 64, batch: 64,
      rate: 50% of batch}
+  - {name: spread, mode: produce, topic: spread, create: true, connections: 4, in-flight: 32, batch: 64}
   - {name: lz4, mode: produce, topic: short, create: true, delete: true, connections: 4, in-flight: 8, batch: 64,
      codec: lz4, random-bytes: 0.3}
   - {name: e2e, mode: e2e, topic: short, create: true, delete: true, partitions: 1, rate: 2000}
