@@ -51,6 +51,7 @@ func (r *runner) run(signals <-chan os.Signal) error {
 	}
 	running, end := context.WithCancel(context.Background())
 	defer end()
+	go freeGarbage(running, garbageEvery)
 	r.tls.watch(running, r.log)
 	src := &source{tls: r.tls}
 	web, err := r.startAdmin(src)
