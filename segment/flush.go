@@ -188,7 +188,7 @@ func (f *flusher) debt() (bytes int64, small bool) {
 // time to spare they are spread over most commits instead: a flush takes as long as what was written before it.
 func (f *flusher) alternate(c journal.Sent) {
 	piece := commitsInPiece * c.Bytes
-	if c.Timed {
+	if c.Rests {
 		piece = int(ceil(int64(c.Bytes + c.Bytes/2)))
 	}
 	f.most, f.piece, f.room = 1, min(max(calmPiece, piece), f.large), busyPiece

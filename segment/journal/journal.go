@@ -180,12 +180,12 @@ type Sent struct {
 	Sequence uint64
 	Bytes    int // whole blocks
 	Flying   bool
-	Timed    bool // it and some before it began by the clock: the disk has time to spare
+	Rests    bool // the disk has time to spare between such commits
 }
 
 // Last is the newest one.
 func (j *Journal) Last() Sent {
-	return Sent{j.commits, j.padded, j.flying != nil, j.pace.timed == paceSure}
+	return Sent{j.commits, j.padded, j.flying != nil, j.pace.rests()}
 }
 
 // Quiet says that all entries are durable.

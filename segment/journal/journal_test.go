@@ -345,3 +345,26 @@ func TestPatience(t *testing.T) {
 		t.Errorf("a trickle waits for %v", rest)
 	}
 }
+
+// The disk rests where patient commits begin by the clock, unless each takes about as long as that waits.
+func TestTheDiskRests(t *testing.T) {
+	for _, c := range []struct {
+		mean             time.Duration
+		entries, waiting int
+		want             bool
+	}{
+		{paceMost / 3, 10, 20, true},
+		{paceMost, 10, 20, false},
+		{paceMost / 3, 20, 20, false}, // all wait: it begins at once
+	} {
+		p := pace{mean: c.mean}
+		for range 2 * paceSure {
+			p.waiting(c.waiting)
+			p.pipelined = c.entries
+			p.began(c.entries)
+		}
+		if p.rests() != c.want {
+			t.Errorf("%+v: rests is %v", c, !c.want)
+		}
+	}
+}

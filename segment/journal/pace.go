@@ -56,6 +56,9 @@ func (p *pace) took(d time.Duration) { p.mean += (d - p.mean) / paceWeight }
 
 func (p *pace) patient(entries int) bool { return p.pipelined >= entries && p.peak >= paceFew }
 
+// rests says that commits begin by the clock, and well after the one before has ended.
+func (p *pace) rests() bool { return p.timed == paceSure && p.mean < paceMost*2/3 }
+
 // enough says that nearly all who append wait.
 func (p *pace) enough(entries int) bool {
 	missing := p.peak / paceRest

@@ -8,7 +8,7 @@ import (
 // TestPrice: one pass over 10 GB on four kinds of hosts.
 func TestPrice(t *testing.T) {
 	const window, windows = 2 << 20, 5000
-	const us = time.Microsecond
+	const us, grown = time.Microsecond, mostDear - lastFew
 	for name, host := range map[string]struct {
 		fresh, recycled time.Duration // a window's fill
 		filled, kept    [2]int        // at least, at most
@@ -16,7 +16,7 @@ func TestPrice(t *testing.T) {
 		"huge pages":       {200 * us, 200 * us, [2]int{windows, windows}, [2]int{windows, windows}},
 		"memory is lazy":   {4000 * us, 100 * us, [2]int{windows, windows}, [2]int{windows / 16, windows / 12}},
 		"a little lazy":    {700 * us, 100 * us, [2]int{windows, windows}, [2]int{windows * 9 / 10, windows}},
-		"all of them dear": {600 * us, 600 * us, [2]int{mostDear + 1, windows / 50}, [2]int{mostDear - lastFew, windows / 50}},
+		"all of them dear": {600 * us, 600 * us, [2]int{mostDear + 1, windows / 50}, [2]int{grown, windows / 50}},
 	} {
 		var p Price
 		filled, kept := 0, 0
