@@ -212,13 +212,17 @@ func (b *brokers) many(ctx context.Context, c *record.Experiment, l *record.Load
 			return spread, err
 		}
 		spread.Figures = s.Figures
-		spread.Figures[record.ManyShare] = rate(spread) / rate(six)
+		spread.Figures[record.ManyShare] = rateShare(spread, six)
 		spread.Disturb(six.Disturbed)
 		return spread, nil
 	})
 }
 
-func rate(x *record.Sample) float64 { return float64(x.Run.Acked) / x.Run.Seconds }
+// rateShare is the messages a second of one run ÷ those of another.
+func rateShare(x, of *record.Sample) float64 {
+	rate := record.Find(record.Messages)
+	return rate.Of(x) / rate.Of(of)
+}
 
 // spread: batches over 8 partitions, and then over 10 000, which would hold the 8 back if they were there already.
 // Before each as much is written as makes the files and lets the journal grow.
@@ -240,7 +244,7 @@ func (b *brokers) spread(ctx context.Context, c *record.Experiment, l *record.Lo
 		}
 	}
 	few, many := over[0], over[1]
-	many.Figures = map[string]float64{record.SpreadShare: rate(many) / rate(few)}
+	many.Figures = map[string]float64{record.SpreadShare: rateShare(many, few)}
 	many.Disturb(few.Disturbed)
 	return many, nil
 }
