@@ -2,6 +2,7 @@ package arena
 
 import (
 	"slices"
+	"sync"
 	"time"
 	"unsafe"
 
@@ -88,7 +89,23 @@ func (p *Pool) Supply(slabs [][]byte) {
 // finds some: O_DIRECT pins those as one piece. Any thread may call it. It returns nil
 // when the kernel has no memory.
 func Prepare(n int) [][]byte {
-	size := uintptr(n) * slabSize
+	mem := mapHuge(uintptr(n) * slabSize)
+	if mem == nil {
+		return nil
+	}
+	// In pieces: whoever changes the address space waits for the call, and everybody else behind that one.
+	for page := range slices.Chunk(mem, hugePage) {
+		_ = unix.Madvise(page, unix.MADV_POPULATE_WRITE) // from 5.14 on; else the first touch does it
+	}
+	slabs := make([][]byte, n)
+	for i := range slabs {
+		slabs[i] = mem[i*slabSize : (i+1)*slabSize : (i+1)*slabSize]
+	}
+	return slabs
+}
+
+// mapHuge maps memory that begins at a huge page and is to be made of such. nil: the kernel has none.
+func mapHuge(size uintptr) []byte {
 	raw, err := mmap(size + hugePage)
 	if err != nil {
 		return nil
@@ -103,16 +120,22 @@ func Prepare(n int) [][]byte {
 	}
 	mem := unsafe.Slice((*byte)(base), size)
 	_ = unix.Madvise(mem, unix.MADV_HUGEPAGE) // a wish: some kernels have none
-	// In pieces: whoever changes the address space waits for the call, and everybody else behind that one.
-	for page := range slices.Chunk(mem, hugePage) {
-		_ = unix.Madvise(page, unix.MADV_POPULATE_WRITE) // from 5.14 on; else the first touch does it
-	}
-	slabs := make([][]byte, n)
-	for i := range slabs {
-		slabs[i] = mem[i*slabSize : (i+1)*slabSize : (i+1)*slabSize]
-	}
-	return slabs
+	return mem
 }
+
+// Zeros are 2 MiB that can only be read, for writes to files. They take no memory, and where the kernel has its huge
+// page of zeros they reach the disk in one piece. A hypervisor may cache a file in pieces no larger than those it was
+// first written in, and every later write and flush pays for each (docs/decisions/0047-whole-pieces.md).
+func Zeros() []byte { return zeros() }
+
+var zeros = sync.OnceValue(func() []byte {
+	mem := mapHuge(hugePage)
+	if mem == nil {
+		panic("arena: the kernel gives no memory")
+	}
+	_ = unix.Mprotect(mem, unix.PROT_READ)
+	return mem
+})
 
 // Forget gives prepared slabs back that no pool will take.
 func Forget(slabs [][]byte) {

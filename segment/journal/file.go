@@ -90,8 +90,7 @@ func (f *file) prewrite(o *Options, at, n int64) error {
 			return f.broken(o.FS, err)
 		}
 	}
-	mem, done := arena.Alone(int(min(n, 1<<20)))
-	defer done()
+	mem := arena.Zeros()
 	for end := at + n; at < end; at += int64(len(mem)) {
 		if _, err := f.f.WriteAt(mem[:min(int64(len(mem)), end-at)], at); err != nil {
 			return f.broken(o.FS, err)
