@@ -6,6 +6,7 @@ import (
 	"sort"
 	"syscall"
 
+	"millrace/internal/clock"
 	"millrace/internal/invariant"
 	"millrace/internal/queue"
 	"millrace/internal/spare"
@@ -36,7 +37,8 @@ type flusher struct {
 	piece  int // bytes of one write
 	large  int // and what they may be when there is much to do
 	writes spare.Structs[segWrite]
-	beside uint64 // the newest commit when the last one was sent
+	beside uint64        // the newest commit when the last one was sent
+	held   clock.Instant // until then the next one waits for another commit; 0: it does not
 
 	many    bool // small logs wait: they go in batches
 	running int  // batches
@@ -151,9 +153,9 @@ func (s *Shard) paceFlushes() {
 	f.large = min(max(busyPiece, 2*last.Bytes), largestPiece)
 	debt, small := f.debt()
 	f.many = small && f.queue.Len() >= manyLogs
-	f.most, f.piece, f.room = manyFlushing, f.large, fewFlushing*busyPiece
+	f.most, f.piece, f.room, f.held = manyFlushing, f.large, fewFlushing*busyPiece, 0
 	if total, used := s.j.Size(); debt < busyDebt {
-		f.alternate(last)
+		f.alternate(last, s.now.Mono)
 	} else if 2*used > total {
 		f.room = maxFlushing * busyPiece
 	}
@@ -183,17 +185,21 @@ func (f *flusher) debt() (bytes int64, small bool) {
 	return bytes * int64(logs) / int64(some), bytes/int64(some) <= smallDebt
 }
 
-// alternate lets a commit wait behind one piece at most, though many logs fill theirs at the same time. Pieces grow
-// with commits, so that they keep up, and are as few as who waits for such commits hardly notices. Where the disk has
-// time to spare they are spread over most commits instead: a flush takes as long as what was written before it.
-func (f *flusher) alternate(c journal.Sent) {
+// alternate sends one piece for each commit, though many logs fill theirs at the same time and the disk may be idle:
+// a flush takes as long as all that was written since the last. Pieces grow with commits, so that they keep up, and are
+// as few as who waits for such commits hardly notices. Where the disk has time to spare they are spread over most.
+func (f *flusher) alternate(c journal.Sent, now clock.Instant) {
 	piece := commitsInPiece * c.Bytes
 	if c.Rests {
 		piece = int(ceil(int64(c.Bytes + c.Bytes/2)))
 	}
 	f.most, f.piece, f.room = 1, min(max(calmPiece, piece), f.large), busyPiece
-	if c.Flying && c.Sequence == f.beside {
+	switch {
+	case c.Sequence != f.beside:
+	case c.Flying:
 		f.most = 0
+	case now < c.Follows && f.queue.Len() > 0:
+		f.most, f.held = 0, c.Follows
 	}
 }
 

@@ -151,7 +151,7 @@ func (j *Journal) Commit(now clock.Instant) (w Op, ok bool) {
 	if g.n == 0 || g.entries == 0 || now < j.begins() {
 		return w, false
 	}
-	j.pace.began(int(g.entries))
+	j.pace.began(int(g.entries), now.Sub(j.issued))
 	j.seal(g)
 	w = j.write()
 	w.Begun = j.padded

@@ -180,12 +180,13 @@ type Sent struct {
 	Sequence uint64
 	Bytes    int // whole blocks
 	Flying   bool
-	Rests    bool // the disk has time to spare between such commits
+	Rests    bool          // the disk has time to spare between such commits
+	Follows  clock.Instant // the next one by then, if they go on so
 }
 
 // Last is the newest one.
 func (j *Journal) Last() Sent {
-	return Sent{j.commits, j.padded, j.flying != nil, j.pace.rests()}
+	return Sent{j.commits, j.padded, j.flying != nil, j.pace.rests(), j.issued.Add(paceOver)}
 }
 
 // Quiet says that all entries are durable.

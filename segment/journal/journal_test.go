@@ -306,7 +306,7 @@ func TestPace(t *testing.T) {
 		t.Errorf("behind a slow disk it waits until %d", at-began)
 	}
 	for range 100 {
-		p.began(1)
+		p.began(1, 0)
 	}
 	if at := p.next(began, 1); at != began {
 		t.Errorf("it waits for those who are gone until %d", at-began)
@@ -321,7 +321,7 @@ func TestPatience(t *testing.T) {
 	commit := func(pipelined, entries, waiting int) time.Duration {
 		p.waiting(waiting)
 		p.pipelined = pipelined
-		defer p.began(entries)
+		defer p.began(entries, 0)
 		return p.next(began, entries).Sub(began)
 	}
 	for range paceSure {
@@ -346,25 +346,26 @@ func TestPatience(t *testing.T) {
 	}
 }
 
-// The disk rests where patient commits begin by the clock, unless each takes about as long as that waits.
+// The disk rests where most commits are followed by as long a pause as they took, whatever a few of them take.
 func TestTheDiskRests(t *testing.T) {
 	for _, c := range []struct {
-		mean             time.Duration
-		entries, waiting int
-		want             bool
+		took, stall time.Duration
+		want        bool
 	}{
-		{paceMost / 3, 10, 20, true},
-		{paceMost, 10, 20, false},
-		{paceMost / 3, 20, 20, false}, // all wait: it begins at once
+		{paceMost / 3, paceMost / 3, true},
+		{paceMost / 3, 20 * paceMost, true},
+		{paceMost * 2 / 3, paceMost / 10, false},
 	} {
-		p := pace{mean: c.mean}
-		for range 2 * paceSure {
-			p.waiting(c.waiting)
-			p.pipelined = c.entries
-			p.began(c.entries)
-		}
-		if p.rests() != c.want {
-			t.Errorf("%+v: rests is %v", c, !c.want)
+		var p pace
+		for i := range 4 * paceVotes {
+			took := c.took
+			if i%4 == 3 {
+				took = c.stall
+			}
+			p.took(took)
+			if p.began(10, max(took, paceMost)); p.rests() != c.want {
+				t.Fatalf("%+v: rests is %v after %d", c, !c.want, i)
+			}
 		}
 	}
 }

@@ -16,6 +16,8 @@ const (
 	paceMost = time.Millisecond
 	// And so many times the mean of a commit, as a rule and when it is patient.
 	paceTimes, patientTimes = 2, 4
+	// paceOver is after how long without a new commit no other is expected soon.
+	paceOver = 2 * paceMost
 
 	paceWeight = 8  // a commit moves the mean by 1/8 of the difference
 	paceForget = 32 // and takes 1/32 off the peak
@@ -23,23 +25,31 @@ const (
 	paceRest, paceFew = 8, 4
 	// After paceSure patient commits in a row that began by the clock the next is expected to.
 	paceSure = 8
+	// paceVotes is how many commits it takes at most to change what rests says.
+	paceVotes = 32
 )
 
 // pace says when a commit may begin.
 type pace struct {
-	mean time.Duration // of a commit
-	peak int           // most entries that waited at the same time, of late
-	owed int           // what is yet to be taken off the peak, in 1/paceForget
+	mean, last time.Duration // of a commit
+	peak       int           // most entries that waited at the same time, of late
+	owed       int           // what is yet to be taken off the peak, in 1/paceForget
 
 	pipelined int // entries of the gathering commit
 	timed     int // patient commits in a row that began by the clock, up to paceSure
+	rested    int // commits that were followed by as long a rest, less the others, within ±paceVotes
 }
 
 // waiting notes how many entries wait.
 func (p *pace) waiting(n int) { p.peak = max(p.peak, n) }
 
-// began notes a commit of so many entries.
-func (p *pace) began(entries int) {
+// began notes a commit of so many entries, so long after the one before.
+func (p *pace) began(entries int, after time.Duration) {
+	if after > 2*p.last {
+		p.rested = min(p.rested+1, paceVotes)
+	} else {
+		p.rested = max(p.rested-1, -paceVotes)
+	}
 	patient := p.patient(entries)
 	if p.timed = min(p.timed+1, paceSure); !patient || p.enough(entries) {
 		p.timed = 0
@@ -52,12 +62,12 @@ func (p *pace) began(entries int) {
 }
 
 // took notes a commit that is over.
-func (p *pace) took(d time.Duration) { p.mean += (d - p.mean) / paceWeight }
+func (p *pace) took(d time.Duration) { p.mean, p.last = p.mean+(d-p.mean)/paceWeight, d }
 
 func (p *pace) patient(entries int) bool { return p.pipelined >= entries && p.peak >= paceFew }
 
-// rests says that commits begin by the clock, and well after the one before has ended.
-func (p *pace) rests() bool { return p.timed == paceSure && p.mean < paceMost*2/3 }
+// rests says that most commits leave the disk half of its time. A mean would follow the few that met a stall.
+func (p *pace) rests() bool { return p.rested > 0 }
 
 // enough says that nearly all who append wait.
 func (p *pace) enough(entries int) bool {
