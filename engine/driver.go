@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/internal/clock"
+	"millrace/internal/sched"
 	"millrace/netio"
 )
 
@@ -41,6 +42,7 @@ func (d *driver) run(clk clock.Clock) {
 		set.Set(d.cpu)
 		_ = unix.SchedSetaffinity(0, &set) // a wish: a container may forbid it
 	}
+	sched.Urgent()
 	var in Input
 	var out Output
 	buf := make([]netio.Completion, reapMax)
@@ -123,7 +125,10 @@ func (p *jobPool) run(j Job, c *Core) {
 	then := j.Then
 	work := j.Run
 	if j.Computes {
-		work = func() any { return preemptible(j.Run) }
+		work = func() (v any) {
+			sched.Preemptible(func() { v = j.Run() })
+			return v
+		}
 	}
 	p.push(func() {
 		v := work()

@@ -24,7 +24,7 @@ type layer struct {
 var base = []string{
 	"internal/arena", "internal/clock", "internal/logbuf", "internal/vfs", "internal/invariant", "internal/mutant",
 	"internal/heap", "internal/list", "internal/queue", "internal/spare", "internal/framed", "internal/parallel",
-	"internal/tlsio/stage", "internal/bulk", "internal/secret",
+	"internal/tlsio/stage", "internal/bulk", "internal/secret", "internal/sched",
 }
 
 const (
@@ -95,6 +95,7 @@ var layers = []layer{
 	{path: "internal/framed"},
 	{path: "internal/secret"},
 	{path: "internal/parallel"},
+	{path: "internal/sched", external: []string{xsys}},
 	{path: "internal/jaas"},
 	{path: "internal/oauth", external: []string{"github.com/go-jose/go-jose"}},
 	{path: "internal/deps", external: []string{"*"}},

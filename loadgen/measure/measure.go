@@ -3,12 +3,14 @@ package measure
 import (
 	"context"
 	"errors"
+	"runtime"
 	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"millrace/internal/sched"
 	"millrace/loadgen/result"
 )
 
@@ -83,7 +85,10 @@ func (m *Measurement) Begin() {
 	m.collector = newCollector(m)
 	go func() {
 		defer close(m.collected)
-		m.collector.run()
+		// Adding histograms up takes milliseconds, which a broker on the same host would show as its own latency.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		sched.Preemptible(m.collector.run)
 	}()
 }
 
