@@ -123,13 +123,16 @@ func mapHuge(size uintptr) []byte {
 	return mem
 }
 
+// HugePage is 2 MiB outside of any budget and for good, in one piece if the kernel finds one. nil: it has no memory.
+func HugePage() []byte { return mapHuge(hugePage) }
+
 // Zeros are 2 MiB that can only be read, for writes to files. They take no memory, and where the kernel has its huge
 // page of zeros they reach the disk in one piece. A hypervisor may cache a file in pieces no larger than those it was
 // first written in, and every later write and flush pays for each (docs/decisions/0047-whole-pieces.md).
 func Zeros() []byte { return zeros() }
 
 var zeros = sync.OnceValue(func() []byte {
-	mem := mapHuge(hugePage)
+	mem := HugePage()
 	if mem == nil {
 		panic("arena: the kernel gives no memory")
 	}

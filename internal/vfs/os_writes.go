@@ -6,12 +6,16 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/internal/arena"
 	"millrace/internal/invariant"
 )
 
 // Writes to many files go to the disk together, by Linux's native AIO (io_submit(2)): it is told once, and nobody
 // sleeps between them. That takes a third of the time, and of the processor's, that one pwritev after the other does.
 // A ring would hand each to a thread of its own, because it changes the file's times.
+//
+// The pieces of a write are copied together first: a virtual disk takes longer for each piece of memory than the copy
+// of a small one does (docs/decisions/0047-whole-pieces.md).
 
 // aioDepth is how many writes one context has in flight.
 const aioDepth = 64
@@ -43,6 +47,7 @@ type aioContext struct {
 	list   [aioDepth]*iocb
 	events [aioDepth]ioEvent
 	vecs   []unix.Iovec
+	joined []byte // for the copies; nil: there is no memory
 }
 
 // idleContexts are kept for good: ending one takes tens of milliseconds.
@@ -64,7 +69,7 @@ func takeContext() *aioContext {
 	if _, _, errno := unix.Syscall(unix.SYS_IO_SETUP, aioDepth, uintptr(unsafe.Pointer(&id)), 0); errno != 0 {
 		return nil
 	}
-	return &aioContext{id: id}
+	return &aioContext{id: id, joined: arena.HugePage()}
 }
 
 func (c *aioContext) release() {
@@ -96,17 +101,19 @@ func (osFS) WriteAll(writes []Write) {
 // submit says how many of the first writes the kernel has taken.
 func (c *aioContext) submit(writes []Write) int {
 	c.vecs = c.vecs[:0]
-	for i := range writes {
-		for _, p := range writes[i].Pieces {
-			c.vecs = append(c.vecs, unix.Iovec{Base: unsafe.SliceData(p), Len: uint64(len(p))})
-		}
+	room := c.joined
+	for i, w := range writes {
+		before := len(c.vecs)
+		room = c.add(w.Pieces, room)
+		c.blocks[i] = iocb{data: uint64(i), opcode: iocbPwritev, fd: uint32(w.File.Fd()), off: w.Off,
+			pieces: uint64(len(c.vecs) - before)}
 	}
 	defer clear(c.vecs)
 	vecs := c.vecs
-	for i, w := range writes {
-		c.blocks[i] = iocb{data: uint64(i), opcode: iocbPwritev, fd: uint32(w.File.Fd()), off: w.Off,
-			vecs: uint64(uintptr(unsafe.Pointer(unsafe.SliceData(vecs)))), pieces: uint64(len(w.Pieces))}
-		c.list[i], vecs = &c.blocks[i], vecs[len(w.Pieces):]
+	for i := range writes {
+		b := &c.blocks[i]
+		b.vecs = uint64(uintptr(unsafe.Pointer(unsafe.SliceData(vecs))))
+		c.list[i], vecs = b, vecs[b.pieces:]
 	}
 	n, _, errno := unix.Syscall(unix.SYS_IO_SUBMIT, c.id, uintptr(len(writes)), uintptr(unsafe.Pointer(&c.list[0])))
 	if errno != 0 {
@@ -114,6 +121,27 @@ func (c *aioContext) submit(writes []Write) int {
 	}
 	transfers.Add(uint64(n))
 	return int(n)
+}
+
+// add puts the memory of one write behind vecs: several pieces as one if they fit into room. It returns what is left
+// of that.
+func (c *aioContext) add(pieces [][]byte, room []byte) []byte {
+	size := 0
+	for _, p := range pieces {
+		size += len(p)
+	}
+	if len(pieces) < 2 || size > len(room) {
+		for _, p := range pieces {
+			c.vecs = append(c.vecs, unix.Iovec{Base: unsafe.SliceData(p), Len: uint64(len(p))})
+		}
+		return room
+	}
+	joined := room[:0]
+	for _, p := range pieces {
+		joined = append(joined, p...)
+	}
+	c.vecs = append(c.vecs, unix.Iovec{Base: unsafe.SliceData(joined), Len: uint64(size)})
+	return room[(size+BlockSize-1)&^(BlockSize-1):]
 }
 
 // wait takes the results of all that were submitted. What a short one leaves is written piece by piece.
