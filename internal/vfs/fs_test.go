@@ -113,6 +113,32 @@ func TestWriteAll(t *testing.T) {
 	})
 }
 
+// TestWriteAllBeyondItsCopies: pieces that no longer fit where the first are joined are written all the same.
+func TestWriteAllBeyondItsCopies(t *testing.T) {
+	forEach(t, func(t *testing.T, f FS, dir string) {
+		const size = 768 << 10
+		file, err := f.Open(filepath.Join(dir, "j"), Create, true)
+		must(t, err)
+		defer func() { must(t, file.Close()) }()
+		want := aligned(5 * size)
+		for i := range want {
+			want[i] = byte(i / 1021)
+		}
+		var writes []Write
+		for at := 0; at < len(want); at += size {
+			p := want[at : at+size]
+			writes = append(writes, Write{File: file, Off: int64(at), Pieces: [][]byte{p[:BlockSize], p[BlockSize:]}})
+		}
+		f.WriteAll(writes)
+		for _, w := range writes {
+			must(t, w.Err)
+		}
+		if got, _ := f.ReadFile(file.Name()); !bytes.Equal(got, want) {
+			t.Fatal("the file has other bytes than were written")
+		}
+	})
+}
+
 // TestPieces: what a short write has left is written behind it.
 func TestPieces(t *testing.T) {
 	forEach(t, func(t *testing.T, f FS, dir string) {
