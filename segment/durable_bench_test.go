@@ -30,24 +30,12 @@ func BenchmarkDurableWrite(b *testing.B) {
 }
 
 func durableWrites(b *testing.B, size int64, prewritten bool) {
-	f, err := vfs.OS().Open(filepath.Join(b.TempDir(), "file"), vfs.Create, true)
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer f.Close()
+	const room = 256 << 20
+	f := allocated(b, room)
 	mem, done := arena.Alone(int(size))
 	defer done()
-	const room = 256 << 20
-	if err := f.Preallocate(0, room); err != nil {
-		b.Fatal(err)
-	}
-	for at := int64(0); prewritten && at < room; at += size {
-		if _, err := f.WriteAt(mem, at); err != nil {
-			b.Fatal(err)
-		}
-	}
-	if err := f.Sync(); err != nil {
-		b.Fatal(err)
+	if prewritten {
+		prewrite(b, f, room, mem)
 	}
 	var cpu, wall time.Duration
 	written := int64(0)
@@ -67,6 +55,71 @@ func durableWrites(b *testing.B, size int64, prewritten bool) {
 	gb := float64(written) / 1e9
 	b.ReportMetric(cpu.Seconds()/gb, "CPU-s/GB")
 	b.ReportMetric(gb*1000/wall.Seconds(), "MB/s")
+}
+
+// BenchmarkCommit compares commits into a file that was prewritten from small pages with those into one that was from
+// a huge page (docs/decisions/0047-whole-pieces.md).
+func BenchmarkCommit(b *testing.B) {
+	const room = 128 << 20
+	small, done := arena.Alone(1 << 20)
+	defer done()
+	for _, size := range []int64{84 << 10, 440 << 10} {
+		for i, zeros := range [][]byte{small, arena.Zeros()} {
+			b.Run(fmt.Sprintf("%dKiB/%s", size>>10, []string{"small", "huge"}[i]), func(b *testing.B) {
+				f := allocated(b, room)
+				prewrite(b, f, room, zeros)
+				for n := int64(0); b.Loop(); n++ {
+					if _, err := f.WriteAt(arena.Zeros()[:size], n%(room/size)*size); err != nil || f.Sync() != nil {
+						b.Fatal("a commit failed")
+					}
+				}
+			})
+		}
+	}
+}
+
+// BenchmarkScattered is the time in which a MiB becomes durable that goes to new places, in pieces as of many logs
+// and as of few. It takes 8 MiB of the disk each time.
+func BenchmarkScattered(b *testing.B) {
+	for _, size := range []int64{32 << 10, 64 << 10, 128 << 10, 512 << 10} {
+		b.Run(fmt.Sprintf("%dKiB", size>>10), func(b *testing.B) {
+			const room = 4 << 30
+			f, at := allocated(b, room), int64(vfs.BlockSize)
+			writes := make([]vfs.Write, 1<<20/size)
+			for b.Loop() {
+				for i := range writes {
+					writes[i] = vfs.Write{File: f, Off: at, Pieces: [][]byte{arena.Zeros()[:size]}}
+					at += 8 * size
+				}
+				if vfs.OS().WriteAll(writes); at > room || writes[0].Err != nil || f.Sync() != nil {
+					b.Fatal("a write failed, or there were more than 500 rounds")
+				}
+			}
+		})
+	}
+}
+
+func allocated(b *testing.B, size int64) vfs.File {
+	f, err := vfs.OS().Open(filepath.Join(b.TempDir(), "file"), vfs.Create, true)
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = f.Close() })
+	if f.Preallocate(0, size) != nil || f.Sync() != nil {
+		b.Fatal("the file cannot be allocated")
+	}
+	return f
+}
+
+func prewrite(b *testing.B, f vfs.File, size int64, mem []byte) {
+	for at := int64(0); at < size; at += int64(len(mem)) {
+		if _, err := f.WriteAt(mem, at); err != nil {
+			b.Fatal(err)
+		}
+	}
+	if err := f.Sync(); err != nil {
+		b.Fatal(err)
+	}
 }
 
 func processTime() time.Duration {
