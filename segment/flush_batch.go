@@ -220,6 +220,9 @@ func (s *Shard) batchDone(b *flushBatch) {
 		} else {
 			s.files.unpin(g)
 		}
+		if c := g.log.tail.last(); c != nil && s.inLaps() { // else it holds what is written for another round
+			s.shrink(g.log, c)
+		}
 		clear(w.pieces)
 		*w = segWork{pieces: w.pieces[:0]}
 	}

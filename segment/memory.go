@@ -45,7 +45,7 @@ const (
 
 	// Whatever the budget is, thousands of logs share tailsUsual, in chunks of usualChunk at least: the rest of a
 	// larger one is memory that was found and cleared for nothing.
-	tailsUsual, usualChunk = 256 << 20, 16 << 10
+	tailsUsual, usualChunk = 256 << 20, 8 << 10
 
 	// reserveBufs × minChunk are kept back, so that an append that was admitted
 	// finds memory even if others of the core took what Admit saw.
@@ -88,10 +88,13 @@ func (m *memory) addChunk(l *Log, g *seg, pos int64, buf *arena.Buf, base int64)
 
 // largestChunk keeps many logs from taking a large piece each. Cached chunks do not
 // count: they are given up when memory is wanted. A log of which much waits is a busy one among them: small chunks
-// would be small writes.
+// would be small writes. Where all have some KiB, as much again would be empty in each.
 func (m *memory) largestChunk(l *Log) int {
-	chunks := int64(m.exist - m.count + 1)
-	share := min(m.pool.Budget()/(2*chunks), max(tailsUsual/chunks, usualChunk, l.tail.end-l.flushedAbs))
+	chunks, waits := int64(m.exist-m.count+1), l.tail.end-l.flushedAbs
+	if waits < smallDebt {
+		waits /= 4
+	}
+	share := min(m.pool.Budget()/(2*chunks), max(tailsUsual/chunks, usualChunk, waits))
 	size := maxChunk
 	for size > minChunk && int64(size) > share {
 		size >>= 1
@@ -196,6 +199,8 @@ func (m *memory) yield(n int) bool {
 const (
 	// keptAlways serves readers at the end of logs, who may come a little later than what they read.
 	keptAlways = 64 << 20
+	// Beside manyChunks that are not yet written a quarter of it does: there those readers find most of what they want.
+	manyChunks = 16 << 10
 	// keptGrowth is how fast room grows, in bytes a second: where a hypervisor gives memory lazily,
 	// its first touch takes up to 3 s of processor time per GB.
 	keptGrowth = 64 << 20
@@ -203,7 +208,11 @@ const (
 
 // trimKept gives up what is beyond the room that readers have shown to be worth it.
 func (m *memory) trimKept(now clock.Instant) {
-	worth := min(max(m.reuse.Worth(now), keptAlways), m.most)
+	least := int64(keptAlways)
+	if m.exist-m.count > manyChunks {
+		least /= 4
+	}
+	worth := min(max(m.reuse.Worth(now), least), m.most)
 	grown := int64(min(now.Sub(m.grown), time.Second)) * keptGrowth / int64(time.Second)
 	m.room, m.grown = min(worth, max(m.room+grown, keptAlways)), now
 	for m.bytes > m.room && m.evictChunk() {

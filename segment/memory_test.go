@@ -6,6 +6,7 @@ import (
 	"millrace/internal/clock"
 
 	"millrace/protocol"
+	"millrace/segment/manifest"
 )
 
 // TestMemoryByEvidence: data that nobody reads is not kept; a reader that is behind makes it worth it.
@@ -72,5 +73,47 @@ func TestABusyLogAmongIdleOnes(t *testing.T) {
 		t.Fatalf("chunks of %d bytes for idle logs, of %d for the busy one", usual, largest)
 	}
 	r.settle()
+	r.close()
+}
+
+// TestTailsOfThousandsOfBusyLogs: they take little more than has yet to be written, and less is kept beside them.
+func TestTailsOfThousandsOfBusyLogs(t *testing.T) {
+	const logs = 8000
+	r := newRig(t, 0)
+	r.cores, r.pools = 1, nil
+	r.budget, r.o.CacheBytes = 4<<30, 2<<30
+	r.o.LapsFrom, r.o.JournalFile, r.o.JournalMax = 1, 8<<20, 384<<20
+	r.topic(1, logs, DefaultConfig())
+	r.open()
+	s := r.shards[0]
+	s.pool.Poison = false
+	v, next := makeBatch(t, 1, 7000, r.now.Wall, 1), 0
+	write := func() {
+		for range 64 {
+			if s.Admit(len(v)) == Admitted {
+				s.AppendLeader(r.log(lapTP(next%logs)), v, 1, r.now.Wall)
+				next++
+			}
+		}
+		r.turn()
+		r.perform(len(r.waiting))
+	}
+	r.settle()
+	s.checkpoint.state = checkpointWriting // as behind a slow disk: the journal grows to its limit
+	for total := int64(0); total < r.o.JournalMax*15/16; total, _ = s.j.Size() {
+		write()
+	}
+	s.checkpoint.state = checkpointIdle
+	for end := s.checkpoint.number + 2*manifest.Laps; s.checkpoint.number < end; {
+		write()
+	}
+	r.settle()
+	empty := s.pool.Held() - s.mem.bytes
+	for _, l := range s.Logs() {
+		empty -= l.tail.end - l.flushedAbs
+	}
+	if empty/logs > minChunk || s.mem.bytes > keptAlways/2 {
+		t.Errorf("%d bytes for nothing in each log, %d MB are kept", empty/logs, s.mem.bytes>>20)
+	}
 	r.close()
 }
