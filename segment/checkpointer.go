@@ -31,6 +31,7 @@ type checkpointer struct {
 	replay  uint64
 	buf     []byte   // the piece being filled; the first begins with the header
 	parts   [][]byte // full ones
+	spare   [][]byte // those of the last lap: the next follows soon
 	logs    uint32
 	relies  uint64 // on this generation of the manifest: there was no newer when it began
 	done    bool   // one has completed in this opening
@@ -155,11 +156,22 @@ func (s *Shard) walkCheckpoint() {
 		if len(w.buf) > partBytes {
 			w.parts = append(w.parts, w.buf)
 			limit -= len(w.buf)
-			w.buf = make([]byte, 0, partBytes+partBytes/8)
+			w.buf = w.newPart()
 		}
 	}
 	w.state = checkpointFlushing
 	w.walked = s.now.Mono
+}
+
+// newPart is an empty piece of a checkpoint.
+func (w *checkpointer) newPart() []byte {
+	n := len(w.spare)
+	if n == 0 {
+		return make([]byte, 0, partBytes+partBytes/8)
+	}
+	part := w.spare[n-1]
+	w.spare = slices.Delete(w.spare, n-1, n)
+	return part[:0]
 }
 
 // checkpointLog wants a log's whole blocks written and notes its state as of now.
@@ -295,6 +307,9 @@ func (s *Shard) checkpointed(t *checkpointTask, v any) {
 	all := w.ended(lapEnd{w.number, w.replay})
 	s.shared.manifest.Checkpointed(s.core, all.number)
 	s.j.Recycle(all.replay)
+	if w.spare = nil; w.lap != manifest.Whole {
+		w.spare = w.parts
+	}
 	w.state, w.parts = checkpointIdle, nil
 	clear(w.beside)
 	clear(w.rest)
