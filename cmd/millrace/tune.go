@@ -30,8 +30,10 @@ const (
 	fullCore     = 256 << 20 // two requests of socket.request.max.bytes and room to work
 	heapShare    = 4         // soft limit of the Go heap
 	leastHeap    = 24 << 20
-	ballastShare = 256
-	mostBallast  = 32 << 20
+	ballastShare = 128
+	mostBallast  = 64 << 20
+	// gcPercent of the ballast and of what lives may be garbage: thousands of partitions have a heap that counts.
+	gcPercent = 50
 )
 
 // defaultMemory is how much off-heap memory the broker takes when nobody else wants it.
@@ -70,6 +72,7 @@ func tune(cores int) {
 	}
 	if os.Getenv("GOGC") == "" {
 		ballast = make([]byte, min(usable/ballastShare, mostBallast))
+		debug.SetGCPercent(gcPercent)
 	}
 	raiseFiles()
 	calmMonitor()
