@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -25,6 +26,9 @@ func TestEnvironmentOfContainers(t *testing.T) {
 	}
 	t.Setenv("ALLOW_PLAINTEXT_LISTENER", "yes")
 	t.Setenv("CLUSTER_ID", "5L6g3nShT-eMCtK--X86sw")
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP) // under nohup the broker would inherit that it is ignored
+	defer signal.Stop(hangups)
 	dir := t.TempDir()
 	b := serve(t, dir, "--listen", "0.0.0.0:0")
 	b.kafka[0] = "127.0.0.1" + b.kafka[0][strings.LastIndex(b.kafka[0], ":"):]
