@@ -130,18 +130,17 @@ func (c *aioContext) add(pieces [][]byte, room []byte) []byte {
 	for _, p := range pieces {
 		size += len(p)
 	}
-	if len(pieces) < 2 || size > len(room) {
+	if len(pieces) > 1 && size <= len(room) {
+		joined := room[:0]
 		for _, p := range pieces {
-			c.vecs = append(c.vecs, unix.Iovec{Base: unsafe.SliceData(p), Len: uint64(len(p))})
+			joined = append(joined, p...)
 		}
-		return room
+		pieces, room = [][]byte{joined}, room[(size+BlockSize-1)&^(BlockSize-1):]
 	}
-	joined := room[:0]
 	for _, p := range pieces {
-		joined = append(joined, p...)
+		c.vecs = append(c.vecs, unix.Iovec{Base: unsafe.SliceData(p), Len: uint64(len(p))})
 	}
-	c.vecs = append(c.vecs, unix.Iovec{Base: unsafe.SliceData(joined), Len: uint64(size)})
-	return room[(size+BlockSize-1)&^(BlockSize-1):]
+	return room
 }
 
 // wait takes the results of all that were submitted. What a short one leaves is written piece by piece.
