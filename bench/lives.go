@@ -57,7 +57,8 @@ var both = []string{durable, before, kafkaPlain}
 func (b *brokers) partitionLoads() []*record.Load {
 	spread := alone(0, "spread", "100 B × 64 per batch, 4 × 32 in flight, over "+manyTitle,
 		"bin/loadgen run bench/scenarios/"+shortFile+" --only spread --partitions 10000", []string{durable, before},
-		b.spread, goal(record.Bytes), least(record.SpreadShare, 0.8), goal(record.P99), goal(record.Resident))
+		b.spread, goal(record.Bytes), least(record.SpreadShare, 0.8), goal(record.P99),
+		most(record.Resident, 512<<20))
 	spread.Length = 25 * time.Second // some ten times what the journals hold
 	return []*record.Load{
 		spread,
