@@ -1,11 +1,13 @@
 package segment
 
 import (
+	"bytes"
 	"testing"
 
 	"millrace/internal/clock"
 
 	"millrace/protocol"
+	"millrace/protocol/batch"
 	"millrace/segment/manifest"
 )
 
@@ -114,6 +116,15 @@ func TestTailsOfThousandsOfBusyLogs(t *testing.T) {
 	}
 	if empty/logs > minChunk || s.mem.bytes > keptAlways/2 {
 		t.Errorf("%d bytes for nothing in each log, %d MB are kept", empty/logs, s.mem.bytes>>20)
+	}
+	r.crash(true) // these laps are large enough to have used each other's buffers
+	r.open()
+	for i := range logs {
+		l, end := r.log(lapTP(i)), int64((next+logs-1-i)/logs)
+		got := r.readAll(l, end-1, end, len(v))
+		if l.Marks().End != end || !bytes.HasSuffix(got, v[batch.HeaderSize:]) {
+			t.Fatalf("log %d ends at %d of %d, with %d bytes", i, l.Marks().End, end, len(got))
+		}
 	}
 	r.close()
 }
