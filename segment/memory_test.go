@@ -117,7 +117,10 @@ func TestTailsOfThousandsOfBusyLogs(t *testing.T) {
 	if empty/logs > minChunk || s.mem.bytes > keptAlways/2 {
 		t.Errorf("%d bytes for nothing in each log, %d MB are kept", empty/logs, s.mem.bytes>>20)
 	}
-	r.crash(true) // these laps are large enough to have used each other's buffers
+	if len(s.checkpoint.spare) == 0 {
+		t.Error("the laps are too small to have used each other's buffers")
+	}
+	r.crash(true)
 	r.open()
 	for i := range logs {
 		l, end := r.log(lapTP(i)), int64((next+logs-1-i)/logs)
