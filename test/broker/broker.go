@@ -104,7 +104,8 @@ func (p *Process) Stop(t testing.TB) {
 }
 
 // Again ends it, with kill -9 or cleanly, and runs it on the same data and at the same address, with these
-// arguments of serve.
+// arguments of serve. Take a new client to ask about groups afterwards: franz-go does not try again where it looks
+// for a coordinator over a connection to the process that is gone.
 func (p *Process) Again(t testing.TB, kill bool, args ...string) *Process {
 	t.Helper()
 	if kill {

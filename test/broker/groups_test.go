@@ -79,7 +79,8 @@ func commitAll(t *testing.T, c *kgo.Client, parts int32, metadata int) map[int16
 // moment, and a commit may be larger than that. All of it is there after a kill.
 func TestLargeGroups(t *testing.T) {
 	p := Start(t, "", "--set", "group.initial.rebalance.delay.ms=0")
-	c := client(t, p, kgo.MaxVersions(kversion.V3_9_0())) // topics by name
+	byName := kgo.MaxVersions(kversion.V3_9_0())
+	c := client(t, p, byName)
 	const parts, metadata = 300, 4000
 	createTopic(t, c, "wide", parts, nil)
 	if codes := commitAll(t, c, parts, metadata); codes[0] != parts {
@@ -95,6 +96,7 @@ func TestLargeGroups(t *testing.T) {
 	}
 	for range 2 { // from plain records, then from compressed ones, too
 		p = p.Again(t, true, "--set", "group.initial.rebalance.delay.ms=0", "--set", "offsets.topic.compression.codec=4")
+		c = client(t, p, byName)
 		await(t, "the member is known", func() bool { return m.beat(t, c) == 0 })
 		if codes := committedCount(t, c, "all", metadata); codes != parts {
 			t.Errorf("%d offsets are left", codes)

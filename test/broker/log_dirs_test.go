@@ -57,6 +57,8 @@ func TestPartitionsChangeDirectories(t *testing.T) {
 			commit(t, c, "g", int64(round))
 			if sendAllTo(t, a, dirs[round%2]); round == 2 {
 				p = p.Again(t, true, args...)
+				c = client(t, p)
+				a = kadm.NewClient(c)
 			}
 			if arrive(sendAllTo(t, a, dirs[round%2])); committed(t, c, "g") != int64(round) {
 				t.Fatalf("round %d: the commit is gone", round)

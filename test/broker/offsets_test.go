@@ -55,7 +55,8 @@ func TestCommittedOffsetsAreCompacted(t *testing.T) {
 		"--set", "log.cleaner.min.cleanable.ratio=0.01",
 		"--set", "log.cleaner.delete.retention.ms=0"}, compactArgs...)
 	p := Start(t, "", args...)
-	c := client(t, p, kgo.MaxVersions(kversion.V3_5_0())) // topics by name
+	byName := kgo.MaxVersions(kversion.V3_5_0())
+	c := client(t, p, byName)
 	createTopic(t, c, "data", 1, nil)
 	commit(t, c, "g0", 7)
 	smallSegments(t, c, "__consumer_offsets")
@@ -84,6 +85,7 @@ func TestCommittedOffsetsAreCompacted(t *testing.T) {
 				p.metric(t, "millrace_cleaner_runs_total") >= max(runs, 1)
 		})
 		p = p.Again(t, round%2 == 0, args...)
+		c = client(t, p, byName)
 		for i := range 30 {
 			group := fmt.Sprint("g", i)
 			offset, ok := want[group]
