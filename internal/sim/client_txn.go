@@ -81,7 +81,7 @@ func (c *simTxn) next() {
 	case c.move == nil:
 		c.begin()
 		c.next()
-	case c.hasty:
+	case c.hasty, c.asks > 0: // it may have ended already: nothing more goes into it
 		c.end()
 	case !c.booked && (c.modern || c.listed) && b.rng.IntN(3) == 0:
 		c.book()
