@@ -45,6 +45,7 @@ type position struct {
 	known  bool // high was told in this round
 	done   bool
 	reader *reader
+	index  int // in that one's parts
 }
 
 // reader is one connection of a consumer. One request is in flight on it.
@@ -53,7 +54,7 @@ type reader struct {
 	c       *consumer
 	broker  int32
 	parts   []*position // those that its broker leads
-	turn    int         // the first one asked for next
+	turn    int         // the first one asked for next: behind the last that had records, as Kafka's clients do it
 	request kmsg.FetchRequest
 	frame   []byte
 	id      uint32
@@ -95,13 +96,12 @@ func (r *reader) ask(now int64) {
 	for i := range r.parts {
 		if p := r.parts[(r.turn+i)%len(r.parts)]; !p.done {
 			topic, partition := run.places.At(p.place)
-			want(&r.request, topic, partition, p.offset)
+			want(&r.request, topic, partition, p.offset, run.w.PartitionMax())
 		}
 	}
 	if len(r.request.Topics) == 0 {
 		return
 	}
-	r.turn = (r.turn + 1) % len(r.parts)
 	r.id++
 	r.frame = formatter.AppendRequest(r.frame[:0], &r.request, int32(r.id))
 	r.asked, r.waiting = now, true
@@ -164,6 +164,9 @@ func (r *reader) partition(now int64, f fetched) error {
 	before := p.offset
 	if err := r.batches(now, p, f.records); err != nil {
 		return fmt.Errorf("raw: records of %s: %w", run.places.Name(p.place), err)
+	}
+	if p.offset > before {
+		r.turn = p.index + 1
 	}
 	if len(f.records) > 0 && p.offset == before && len(f.records) >= run.w.FetchBytes {
 		return fmt.Errorf("raw: %d bytes of %s at offset %d hold no whole batch", len(f.records),
@@ -405,7 +408,7 @@ func (c *consumer) route(now int64) {
 		if p.reader.addr != b.addr {
 			p.reader.move(now, b.addr)
 		}
-		p.reader.parts = append(p.reader.parts, p)
+		p.index, p.reader.parts = len(p.reader.parts), append(p.reader.parts, p)
 	}
 	for _, r := range c.readers {
 		r.turn = 0

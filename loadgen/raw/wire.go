@@ -56,7 +56,7 @@ func newFetch(w *workload.Workload) kmsg.FetchRequest {
 }
 
 // want adds a partition to a request, whose memory is used again.
-func want(q *kmsg.FetchRequest, topic string, partition int32, offset int64) {
+func want(q *kmsg.FetchRequest, topic string, partition int32, offset int64, most int) {
 	n := len(q.Topics)
 	if n == 0 || q.Topics[n-1].Topic != topic {
 		q.Topics = slices.Grow(q.Topics, 1)[:n+1]
@@ -64,7 +64,7 @@ func want(q *kmsg.FetchRequest, topic string, partition int32, offset int64) {
 		n++
 	}
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, q.MaxBytes
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, int32(most)
 	q.Topics[n-1].Partitions = append(q.Topics[n-1].Partitions, p)
 }
 

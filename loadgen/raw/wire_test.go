@@ -41,9 +41,9 @@ func TestFetchRequestIsWhatItSays(t *testing.T) {
 	q := newFetch(&w)
 	for range 2 {
 		q.Topics = q.Topics[:0]
-		want(&q, "a", 1, 10)
-		want(&q, "a", 2, 20)
-		want(&q, "b", 0, 1<<40)
+		want(&q, "a", 1, 10, 100)
+		want(&q, "a", 2, 20, 200)
+		want(&q, "b", 0, 1<<40, 300)
 		var r kmsg.FetchRequest
 		r.SetVersion(fetchVersion)
 		if err := r.ReadFrom(behind(t, formatter.AppendRequest(nil, &q, 1))); err != nil {
@@ -52,7 +52,7 @@ func TestFetchRequestIsWhatItSays(t *testing.T) {
 		if len(r.Topics) != 2 || len(r.Topics[0].Partitions) != 2 || r.IsolationLevel != 1 ||
 			r.MaxWaitMillis != 500 || r.MaxBytes != 1<<20 || r.SessionEpoch != -1 ||
 			r.Topics[0].Partitions[1].FetchOffset != 20 || r.Topics[1].Topic != "b" ||
-			r.Topics[1].Partitions[0].FetchOffset != 1<<40 {
+			r.Topics[1].Partitions[0].FetchOffset != 1<<40 || r.Topics[1].Partitions[0].PartitionMaxBytes != 300 {
 			t.Errorf("request %+v", r)
 		}
 	}

@@ -83,6 +83,8 @@ func (w *Workload) clientOptions() []Option {
 			&w.CatchUp},
 		{"backlog", "bytes", fanOut, "written before the consumers begin", (*hugeValue)(&w.Backlog)},
 		{"fetch-bytes", "bytes", reading, "of one answer at most", (*bytesValue)(&w.FetchBytes)},
+		{"partition-bytes", "bytes", reading, "of one partition in an answer at most; 0: fetch-bytes",
+			(*bytesValue)(&w.PartitionBytes)},
 		{"fetch-wait", "duration", reading, "how long the broker may wait for something to answer", &w.FetchWait},
 		{"commit", "duration", reading, "between commits of offsets by groups; 0: none", &w.Commit},
 		{"read-committed", "bool", reading, "read only what transactions have committed", &w.ReadCommitted},

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -106,20 +107,21 @@ type Workload struct {
 	Threads     int
 
 	// consumers
-	Groups        int // each reads everything
-	Consumers     int // in each group
-	Group         string
-	Assign        string
-	From          string        // start, end or an offset
-	To            int64         // offset to end before, in every partition; 0: no end
-	Again         bool          // begin again at From when To or the end has been reached
-	ReadOnly      bool          // verify: only read what an earlier run wrote with stamps
-	CatchUp       int           // readers that read from the start to the end, again and again
-	Backlog       int64         // bytes to be written before consumers begin
-	FetchBytes    int           // of one answer
-	FetchWait     time.Duration // how long an answer may wait for bytes
-	Commit        time.Duration // between commits of offsets; 0: none
-	ReadCommitted bool
+	Groups         int // each reads everything
+	Consumers      int // in each group
+	Group          string
+	Assign         string
+	From           string        // start, end or an offset
+	To             int64         // offset to end before, in every partition; 0: no end
+	Again          bool          // begin again at From when To or the end has been reached
+	ReadOnly       bool          // verify: only read what an earlier run wrote with stamps
+	CatchUp        int           // readers that read from the start to the end, again and again
+	Backlog        int64         // bytes to be written before consumers begin
+	FetchBytes     int           // of one answer
+	PartitionBytes int           // of one partition in it; 0: FetchBytes
+	FetchWait      time.Duration // how long an answer may wait for bytes
+	Commit         time.Duration // between commits of offsets; 0: none
+	ReadCommitted  bool
 
 	// transactions
 	TxnMessages int     // in a transaction
@@ -257,3 +259,6 @@ func (w *Workload) Clone() Workload {
 	c.Notes = slices.Clone(w.Notes)
 	return c
 }
+
+// PartitionMax is how many bytes of one partition an answer may have.
+func (w *Workload) PartitionMax() int { return cmp.Or(w.PartitionBytes, w.FetchBytes) }
