@@ -19,11 +19,9 @@ const (
 // firstIDVersion is the first version of Fetch that names topics by id.
 const firstIDVersion = 13
 
-// Limits of the pool of transient sessions: it is for requests of usual size.
-const (
-	pooledSessions   = 64
-	pooledPartitions = 1024
-)
+// pooled are the limits of the pools of transient sessions, some 12 MB each. Small requests do not take large
+// sessions, which would be as dear to empty as ever.
+var pooled = [...]struct{ sessions, partitions int }{{64, 1 << 10}, {4, 16 << 10}}
 
 // Limits of the names kept, 1 MB: after so many it begins anew.
 const (
@@ -64,7 +62,7 @@ type Cache struct {
 	partitions int
 	evictions  uint64
 	random     uint64
-	pool       []*session
+	pools      [len(pooled)][]*session
 	names      map[string]string
 }
 
@@ -116,7 +114,7 @@ func (c *Cache) Open(now clock.Instant, version int16, q *hot.FetchRequest) (Tic
 	s.epoch = nextEpoch(s.epoch)
 	if s.n == 0 {
 		c.remove(s)
-		return Ticket{s: c.transient(byID), full: true}, protocol.None
+		return Ticket{s: c.transient(byID, 0), full: true}, protocol.None
 	}
 	if c.partitions-s.counted+s.n > c.o.MaxPartitions { // I5
 		c.remove(s)
@@ -130,7 +128,7 @@ func (c *Cache) openFull(now clock.Instant, byID bool, q *hot.FetchRequest) Tick
 	if old := c.sessions[q.SessionID]; old != nil {
 		c.remove(old)
 	}
-	s := c.transient(byID)
+	s := c.transient(byID, q.Partitions)
 	c.read(s, q)
 	if q.SessionEpoch == Initial && c.makeRoom(now, q.ReplicaID >= 0, s.n) {
 		s.id, s.epoch = c.newID(), 1
@@ -156,24 +154,29 @@ func (c *Cache) End(t Ticket) {
 		return
 	}
 	invariant.Check(!s.free) // one End per Ticket
-	if s.n > pooledPartitions || len(c.pool) >= pooledSessions {
+	i := s.pool
+	if i == len(pooled) || len(c.pools[i]) == pooled[i].sessions {
 		return
 	}
 	s.reset()
 	s.free = true
-	c.pool = append(c.pool, s)
+	c.pools[i] = append(c.pools[i], s)
 }
 
-// transient returns an empty session that is not in the cache.
-func (c *Cache) transient(byID bool) *session {
+// transient returns an empty session for so many partitions that is not in the cache.
+func (c *Cache) transient(byID bool, partitions int) *session {
+	i := 0
+	for i < len(pooled) && partitions > pooled[i].partitions {
+		i++
+	}
 	var s *session
-	if n := len(c.pool); n > 0 {
-		s, c.pool = c.pool[n-1], c.pool[:n-1]
-		s.free = false
+	if i < len(pooled) && len(c.pools[i]) > 0 {
+		n := len(c.pools[i]) - 1
+		s, c.pools[i][n], c.pools[i] = c.pools[i][n], nil, c.pools[i][:n]
 	} else {
 		s = new(session)
 	}
-	s.byID = byID
+	s.byID, s.pool, s.free = byID, i, false
 	return s
 }
 

@@ -24,5 +24,5 @@
 //	I5  At most Slots sessions and MaxPartitions partitions are cached.
 //
 // A request for partitions that its session knows allocates nothing, nor does a request
-// without a session once as large a one was served before.
+// of up to 16 384 without a session once as large a one was served before.
 package session

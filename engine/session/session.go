@@ -40,7 +40,8 @@ type session struct {
 	epoch      int32 // the next request must name it
 	byID       bool
 	privileged bool // a follower's
-	free       bool // in the pool of transient sessions
+	free       bool // in a pool of transient sessions:
+	pool       int  // that one
 
 	created, used clock.Instant
 	evictByAny    bool // as of the last use, as in Kafka

@@ -439,7 +439,11 @@ func TestNothingIsAllocated(t *testing.T) {
 		want := []string{"a-0@1", "a-1@1", "bee-0@4"}
 		a := x.must(request{version: version, want: want})
 		x.answer(a, quiet)
-		var idle, full, moved hot.FetchRequest
+		var many []string
+		for i := range 5000 {
+			many = append(many, fmt.Sprintf("a-%d@1", i))
+		}
+		var idle, full, wide, moved hot.FetchRequest
 		parse := func(q *hot.FetchRequest, r request) []byte {
 			b := r.bytes()
 			if err := q.Parse(version, b); err != nil {
@@ -450,6 +454,7 @@ func TestNothingIsAllocated(t *testing.T) {
 		parse(&idle, request{version: version, id: a.ID(), epoch: 1})
 		parse(&moved, request{version: version, id: a.ID(), epoch: 1, want: want[:2]})
 		parse(&full, request{version: version, epoch: Final, want: want})
+		parse(&wide, request{version: version, epoch: Final, want: many})
 		epoch := int32(1)
 		run := func(q *hot.FetchRequest) {
 			if q.SessionEpoch > 0 {
@@ -467,7 +472,7 @@ func TestNothingIsAllocated(t *testing.T) {
 			x.c.End(ticket)
 		}
 		for name, q := range map[string]*hot.FetchRequest{
-			"idle": &idle, "moved": &moved, "sessionless": &full} {
+			"idle": &idle, "moved": &moved, "sessionless": &full, "wide": &wide} {
 			run(q)
 			if n := testing.AllocsPerRun(100, func() { run(q) }); n != 0 {
 				t.Errorf("version %d, %s: %v allocations", version, name, n)
