@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -47,10 +46,10 @@ type Broker struct {
 	started time.Time
 	// mayHaveLost: a stop in write mode was not clean, so acknowledged records may be gone
 	// (power loss). New leader epochs let clients notice (KIP-320).
-	mayHaveLost  bool
-	jobs, crypto *jobPool
-	unlock       []func() error
-	directory    [16]byte // directory.id of meta.properties
+	mayHaveLost bool
+	jobs        helpers
+	unlock      []func() error
+	directory   [16]byte // directory.id of meta.properties
 
 	fatal   chan error
 	once    sync.Once
@@ -75,8 +74,8 @@ type QuorumOptions struct {
 // are served.
 func Start(cfg Config, open OpenQuorum) (*Broker, error) {
 	b := &Broker{
-		cfg: cfg, started: time.Now(), fatal: make(chan error, 1), jobs: newJobPool(16),
-		crypto: newJobPool(max(1, runtime.NumCPU()-cfg.Cores)), ready: make(chan struct{}),
+		cfg: cfg, started: time.Now(), fatal: make(chan error, 1), jobs: newHelpers(cfg.Cores),
+		ready: make(chan struct{}),
 	}
 	if b.cfg.Seed == 0 {
 		b.cfg.Seed = rand.Uint64()
@@ -333,7 +332,7 @@ func (b *Broker) launch() error {
 		if len(cpus) > len(b.cores) { // brokers of one host begin at different processors: by port
 			cpu = cpus[(len(cpus)-1-i+int(b.bound[0].Port))%len(cpus)]
 		}
-		d := &driver{core: c, ring: b.rings[i], jobs: b.jobs, crypto: b.crypto, cpu: cpu, done: make(chan struct{})}
+		d := &driver{core: c, ring: b.rings[i], jobs: b.jobs, cpu: cpu, done: make(chan struct{})}
 		b.drivers = append(b.drivers, d)
 	}
 	for _, d := range b.drivers {
@@ -362,8 +361,7 @@ func (b *Broker) Stop(ctx context.Context) error {
 			return fmt.Errorf("engine: stop: %w", ctx.Err())
 		}
 	}
-	b.jobs.quiet.Wait()
-	b.crypto.quiet.Wait()
+	b.jobs.wait()
 	if b.others != nil {
 		b.signOff()
 	}

@@ -25,11 +25,11 @@ const (
 
 // driver runs one core on one ring.
 type driver struct {
-	core         *Core
-	ring         netio.Ring
-	jobs, crypto *jobPool
-	cpu          int // to pin to; −1: let the kernel choose
-	done         chan struct{}
+	core *Core
+	ring netio.Ring
+	jobs helpers
+	cpu  int // to pin to; −1: let the kernel choose
+	done chan struct{}
 }
 
 // run turns until the core says that it has ended. It keeps its thread to itself.
@@ -92,11 +92,7 @@ func (d *driver) reap(buf []netio.Completion, out *Output, yield bool, clk clock
 // take completions.
 func (d *driver) submit(out *Output, buf []netio.Completion) {
 	for i := range out.Jobs {
-		pool := d.jobs
-		if out.Jobs[i].Crypto {
-			pool = d.crypto
-		}
-		pool.run(out.Jobs[i], d.core)
+		d.jobs[out.Jobs[i].Lane].run(out.Jobs[i], d.core)
 		out.Jobs[i] = Job{}
 	}
 	ops := out.Ops
@@ -119,7 +115,24 @@ type jobPool struct {
 	quiet sync.WaitGroup
 }
 
-func newJobPool(limit int) *jobPool { return &jobPool{limit: limit} }
+// helpers are those of a broker, by lane.
+type helpers [lanes]*jobPool
+
+// newHelpers: jobs that open files come in floods and hardly wait. If more ran than Go has processors beside the
+// cores', a core would queue behind them each time it wakes (docs/decisions/0049-wide-fetches.md).
+func newHelpers(cores int) helpers {
+	return helpers{
+		laneUsual: {limit: 16}, laneCrypto: {limit: max(1, runtime.NumCPU()-cores)},
+		laneOpen: {limit: max(2, runtime.NumCPU()-cores)},
+	}
+}
+
+// wait returns when none has anything to do.
+func (h helpers) wait() {
+	for _, p := range h {
+		p.quiet.Wait()
+	}
+}
 
 func (p *jobPool) run(j Job, c *Core) {
 	then := j.Then

@@ -22,6 +22,9 @@ const pinnedPiece = 16 << 10
 // as much: who reads little goes on beside those who asked for much and do not read it.
 const smallAnswer = 64 << 10
 
+// coldMax is how many partitions a fetch has read from the disk on one core: others wait behind them.
+const coldMax = 512
+
 // serve reads a part on the core that owns its partitions.
 //
 //hot:noalloc
@@ -44,7 +47,7 @@ func (b *readTable) serve(c *Core, s *readSub) {
 		most := min(left, r.max)
 		b.readOne(c, s, i, most, first)
 		if r.cold {
-			left -= most // what it may bring
+			left -= min(most, r.part.Log.Yields(r.offset)*9/8) // what it will bring, by estimate
 		}
 		left = max(left-r.bytes, 0)
 		first = first && r.bytes == 0 && s.cold == 0
@@ -100,9 +103,17 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 			b.watch(s, i, part)
 		}
 	case segment.Cold:
-		id := c.shard.Read(part.Log, r.offset, limit, max(most, 1), r.stable)
+		if s.cold == coldMax {
+			return
+		}
+		var id uint32
+		if first {
+			id = c.shard.Read(part.Log, r.offset, limit, max(most, 1), r.stable)
+		} else {
+			id = c.shard.ReadWithin(part.Log, r.offset, limit, most, r.stable)
+		}
 		c.results[id] = waiter{sub: s, read: i}
-		r.cold = true
+		r.cold, r.first = true, first
 		s.cold++
 		c.stats.ColdReads++
 	case segment.Below, segment.Above:
@@ -162,6 +173,14 @@ func (c *Core) deliverFetched(s *readSub) {
 // readCold takes what storage has read for one partition.
 func (b *readTable) readCold(c *Core, s *readSub, i int, r segment.Result) {
 	rd := &s.reads[i]
+	// Buffers may be much larger than what is read of them, and the reads that are yet to end need memory.
+	blocked := !rd.first && len(r.Extents) > 0 && b.pinned >= 2*c.pinMax()
+	if blocked {
+		for _, e := range r.Extents {
+			c.pool.Release(e.Buf)
+		}
+		r.Extents, r.Aborted = nil, nil
+	}
 	rd.code, rd.from = r.Code, len(s.extents)
 	s.extents = append(s.extents, r.Extents...)
 	rd.to = len(s.extents)
@@ -175,7 +194,9 @@ func (b *readTable) readCold(c *Core, s *readSub, i int, r segment.Result) {
 		rd.code == protocol.OffsetOutOfRange && !c.sure(part):
 		rd.code = protocol.NotLeaderOrFollower
 	case rd.bytes == 0 && rd.code == protocol.None:
-		b.watch(s, i, part) // nothing whole below the limit
+		if b.watch(s, i, part); blocked { // else there is nothing whole within the limits
+			b.blockPins(part)
+		}
 	}
 	s.cold--
 	if s.cold == 0 {

@@ -83,6 +83,7 @@ type partitionRead struct {
 	from, to int    // its extents
 	aborted  [2]int // its part of the aborted transactions
 	cold     bool   // they came from the disk
+	first    bool   // and before those of any other partition
 	sent     bool   // they went into the answer
 	bytes    int
 	watch    *partition // parked here

@@ -32,7 +32,7 @@ func NewSimBroker(cfg Config, open OpenQuorum, s SimHooks) (*SimBroker, error) {
 	cfg.lapsFrom = 1 << (cfg.Seed % 7)
 	b := &Broker{
 		cfg: cfg, started: time.Now(), fatal: make(chan error, 1), bound: s.Bound, fds: s.Fds,
-		ready: make(chan struct{}), jobs: newJobPool(0),
+		ready: make(chan struct{}),
 	}
 	steps := []func() error{
 		b.openDir, func() error { return b.openQuorum(open) }, b.openStorage, b.register, b.bootstrap, b.purge,

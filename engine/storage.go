@@ -91,11 +91,14 @@ func (c *Core) storage() {
 	for _, j := range c.effects.Jobs {
 		id := j.ID
 		done := func(c *Core, v any) { c.shard.JobDone(id, v) }
-		if j.Short {
+		switch {
+		case j.Short:
 			c.calls = append(c.calls, Call{Run: j.Run, Then: done})
-			continue
+		case j.Opens:
+			c.jobs = append(c.jobs, Job{Run: j.Run, Then: done, Lane: laneOpen})
+		default:
+			c.work(j.Run, done)
 		}
-		c.work(j.Run, done)
 	}
 	if err := c.shard.Err(); err != nil {
 		c.fail(err)

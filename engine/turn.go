@@ -40,8 +40,18 @@ type Job struct {
 	Run      func() any
 	Then     func(c *Core, v any)
 	Computes bool // for long, without waiting for anything
-	Crypto   bool // anybody may cause it: it has a lane of its own, and cannot hold up storage
+	Lane     Lane
 }
+
+// Lane is which helpers do a job. What clients can cause in numbers has its own, and cannot hold up storage.
+type Lane uint8
+
+const (
+	laneUsual  Lane = iota
+	laneCrypto      // handshakes and logins
+	laneOpen        // segments and their indexes are opened for readers, thousands for one fetch
+	lanes
+)
 
 // Call is something short that the driver does between two turns. It must not block. Then gets its
 // result in the next turn.
@@ -84,7 +94,7 @@ func (t *turn) work(run func() any, then func(c *Core, v any)) {
 
 // workCrypto is work for handshakes and logins. It must not block.
 func (t *turn) workCrypto(run func() any, then func(c *Core, v any)) {
-	t.jobs = append(t.jobs, Job{Run: run, Then: then, Computes: true, Crypto: true})
+	t.jobs = append(t.jobs, Job{Run: run, Then: then, Computes: true, Lane: laneCrypto})
 }
 
 // outside has the driver call run when the turn is over.

@@ -83,7 +83,7 @@ func (c *coldLog) naive(from, limit int64, most int) (b []byte) {
 }
 
 // TestColdReads: many readers at once, of any place and size, get whole batches in
-// order, the first one whole, and never more than they asked for.
+// order, the first one whole unless it has to be within the limit, and never more than they asked for.
 func TestColdReads(t *testing.T) {
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -92,17 +92,22 @@ func TestColdReads(t *testing.T) {
 			type asked struct {
 				from, limit int64
 				most        int
+				within      bool
 			}
 			open := map[uint32]asked{}
 			cold := 0
 			for n := 0; n < 300 || len(open) > 0; n++ {
 				if n < 300 {
-					q := asked{c.rng.Int64N(m.End), m.High, 1 + c.rng.IntN(300_000)}
+					q := asked{c.rng.Int64N(m.End), m.High, 1 + c.rng.IntN(300_000), c.rng.IntN(3) == 0}
 					if c.rng.IntN(3) == 0 {
 						q.limit = q.from + 1 + c.rng.Int64N(m.High-q.from)
 					}
 					if _, where := c.log.Locate(q.from, q.limit, 1, false, nil); where == Cold {
-						open[s.Read(c.log, q.from, q.limit, q.most, false)] = q
+						read := s.Read
+						if q.within {
+							read = s.ReadWithin
+						}
+						open[read(c.log, q.from, q.limit, q.most, false)] = q
 						cold++
 					}
 				}
@@ -116,6 +121,9 @@ func TestColdReads(t *testing.T) {
 					delete(open, id)
 					got := c.take(s, res)
 					want := c.naive(q.from, q.limit, q.most)
+					if q.within && len(want) > q.most {
+						want = nil
+					}
 					if res.Code != protocol.None || !bytes.HasPrefix(want, got) || len(got) == 0 && len(want) > 0 {
 						t.Fatalf("%+v: %v, %d bytes, want %d", q, res.Code, len(got), len(want))
 					}
@@ -331,7 +339,7 @@ func TestReadsAreBoundedPerTurn(t *testing.T) {
 	}
 	s.FindTime(c.log, c.now.Wall+1e6)
 	small := false
-	for n := 0; n < 60 || s.rd.queue.Len()+len(s.rd.results) > 0 || len(c.waiting) > 0; n++ {
+	for n := 0; n < 60 || s.rd.readings+len(s.rd.results) > 0 || len(c.waiting) > 0; n++ {
 		before := s.stats.ColdChecked
 		writes := n%40 > 20
 		if writes {
@@ -344,8 +352,14 @@ func TestReadsAreBoundedPerTurn(t *testing.T) {
 		most := uint64(1 << 20)
 		if s.rd.budget.Reads == 1 {
 			most, small = 64<<10, true
-			if s.rd.flying > 2 {
-				t.Fatalf("%d reads in flight", s.rd.flying)
+			large := 0
+			for _, e := range c.waiting {
+				if e.io != nil && e.io.Kind == IORead && len(e.io.Mem) > 32<<10 {
+					large++
+				}
+			}
+			if large > 2 {
+				t.Fatalf("%d reads in flight", large)
 			}
 		}
 		if did := s.stats.ColdChecked - before; did > 2*most+250_000 {

@@ -7,6 +7,13 @@ func (l *Log) RecordsIn(bytes int) float64 {
 	return float64(bytes) * float64(l.marks.End-l.marks.Start) / float64(max(l.bytes, 1))
 }
 
+// Yields is about how many bytes Shard.Read can bring from an offset on: the rest of its segment, by the mean size
+// of the records there.
+func (l *Log) Yields(from int64) int {
+	g := l.segmentOf(from)
+	return int(float64(g.size) * float64(max(g.end-from, 0)) / float64(max(g.end-g.base, 1)))
+}
+
 // TimeNear estimates a record's timestamp without reading, as if its segment had been written at an even pace.
 // It is negative if that is not known.
 func (l *Log) TimeNear(offset int64) int64 {

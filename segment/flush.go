@@ -242,7 +242,7 @@ func (s *Shard) flushLog(l *Log, out *Effects) bool {
 		}
 		n, end := l.piece(live[i:], s.fl.piece)
 		if c.seg.fd.f == nil || c.seg.alloc < ceil(end) {
-			s.prepare(c.seg, ceil(end))
+			s.prepare(c.seg, ceil(end), false)
 			return true // queued again when the file is there
 		}
 		s.flushChunks(live[i:i+n], end, out)
@@ -286,7 +286,7 @@ func (s *Shard) flushChunks(chunks []*chunk, end int64, out *Effects) {
 }
 
 // prepare starts the job that opens or extends a segment's file.
-func (s *Shard) prepare(g *seg, need int64) {
+func (s *Shard) prepare(g *seg, need int64, toRead bool) {
 	if g.preparing {
 		return
 	}
@@ -299,7 +299,7 @@ func (s *Shard) prepare(g *seg, need int64) {
 	}
 	s.job(jobPrepare, g, func() any {
 		return prepareFile(sh, fs, dir, id, base, f, create, alloc, need, wish)
-	})
+	}).Opens = toRead
 }
 
 func (s *Shard) prepared(g *seg, p preparedFile) {

@@ -44,7 +44,7 @@ func (rd *reader) loadIndex(g *seg) {
 	}
 	g.loading = true
 	owners, files, read := rd.owners, rd.fs, g.sideReader()
-	rd.job(jobIndex, g, func() any { return read.Load(owners, files) })
+	rd.job(jobIndex, g, func() any { return read.Load(owners, files) }).Opens = !read.Rebuilds()
 }
 
 func (rd *reader) indexLoaded(g *seg, res beside.Loaded) {

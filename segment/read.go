@@ -33,11 +33,13 @@ type reader struct {
 	now    clock.Instant
 	stats  readStats
 
-	queue         queue.Queue[*reading] // can go on, or want memory; the others wait at their segments
+	queue         queue.Queue[*reading] // can go on,
+	needy         queue.Queue[*reading] // or want memory; the others wait at their segments
 	results, told []Result
 	extents, lent []Extent // of results, and of told
 	lastID        uint32
 	spare         *reading
+	readings      int  // under way
 	more          bool // the queue can go on at once
 	scanner       batchScan
 	hints         [256]hint
@@ -49,7 +51,6 @@ type reader struct {
 	budget readcache.Budget
 	fills  queue.Queue[fill] // that wait for a read
 	closed []fill            // that wait for their file to be opened
-	flying int               // reads
 
 	price     readcache.Price
 	window    int64               // bytes of one into the page cache
@@ -98,6 +99,7 @@ type reading struct {
 	pos         int64            // in the segment, of the first batch to look at; −1: not known
 	exact       bool             // a batch begins there, as sure as can be
 	committed   bool             // aborted transactions are asked for, too
+	within      bool             // the first batch, too, has to be within max
 	steady      bool             // it goes on where another ended: read ahead
 	buf         *readcache.Buf   // that it waits for; nil: for the segment's index
 	need        int64            // position up to which it waits for bytes
@@ -126,6 +128,8 @@ const (
 	indexCache = 16 << 20
 	// retryMemory is how soon a read asks again for memory.
 	retryMemory = time.Millisecond
+	// needyTries of those who want memory are refused it in a turn: the others would hardly fare better.
+	needyTries = 4
 	// walkWork is what walking over a batch counts, in bytes that are checked.
 	walkWork = 64
 )
@@ -133,11 +137,11 @@ const (
 // read reads whole batches from the one that holds offset from, below limit and
 // within max bytes; the first one whole even if it is larger. The answer comes with
 // Results. It may return less than there is.
-func (rd *reader) read(l *Log, from, limit int64, max int, committed bool) (id uint32) {
+func (rd *reader) read(l *Log, from, limit int64, max int, committed bool) *reading {
 	r := rd.newReading(l, from, limit, max)
 	rd.lastID++
 	r.id, r.committed = rd.lastID, committed
-	return r.id
+	return r
 }
 
 func (rd *reader) newReading(l *Log, from, limit int64, max int) *reading {
@@ -148,6 +152,7 @@ func (rd *reader) newReading(l *Log, from, limit int64, max int) *reading {
 		rd.spare = r.next
 	}
 	*r = reading{log: l, from: from, limit: limit, max: max, pos: -1}
+	rd.readings++
 	rd.queue.Push(r)
 	return r
 }
@@ -191,20 +196,19 @@ func (rd *reader) due() bool { return rd.more || len(rd.results) > 0 }
 // next is when a turn has something to do for readers, without a completion.
 func (rd *reader) next(now clock.Instant) clock.Instant {
 	at := clock.Never
-	if rd.fills.Len() > 0 && rd.flying < rd.budget.Reads {
+	if rd.fills.Len() > 0 && rd.budget.Room() {
 		at = rd.budget.Next(now)
 	}
-	if rd.queue.Len() > 0 {
+	if rd.queue.Len()+rd.needy.Len() > 0 {
 		at = min(at, now.Add(retryMemory))
 	}
 	return at
 }
 
-// runReads takes every reading of the queue as far as it comes, within the work of one turn.
+// runReads takes every reading as far as it comes, within the work of one turn.
 func (rd *reader) runReads() {
 	rd.more = false
-	n := rd.queue.Len()
-	if n == 0 {
+	if rd.queue.Len()+rd.needy.Len() == 0 {
 		return
 	}
 	if rd.budget.Held {
@@ -212,19 +216,29 @@ func (rd *reader) runReads() {
 		return
 	}
 	rd.budget.Worked()
-	for ; n > 0; n-- {
+	rd.run(&rd.needy, needyTries)
+	rd.run(&rd.queue, rd.queue.Len())
+}
+
+// run goes through a queue once, or until so many have got no memory.
+func (rd *reader) run(q *queue.Queue[*reading], tries int) {
+	for n := q.Len(); n > 0 && tries > 0; n-- {
 		if rd.budget.Work <= 0 {
 			rd.more = true
 			return
 		}
-		r := rd.queue.Pop()
+		r := q.Pop()
 		pins := r.pins
 		r.pins = nil
 		how := rd.advance(r)
 		readcache.Unpin(pins)
-		if how == needMemory || how == budgetSpent {
+		switch how {
+		case needMemory:
+			rd.needy.Push(r)
+			tries--
+		case budgetSpent:
 			rd.queue.Push(r) // others first
-			rd.more = rd.more || how == budgetSpent
+			rd.more = true
 		}
 	}
 }
@@ -308,7 +322,7 @@ func (rd *reader) scan(r *reading) outcome {
 	w.begin(rd, r.log, g)
 	first, next := int64(-1), int64(-1) // of what is found: where it begins, the offset after it
 	p := r.pos
-	for p < g.size && (first < 0 || p < w.tail) { // what is in the tail the next fetch finds without a read
+	for p < g.size {
 		if budget.Work <= 0 {
 			if first >= 0 && (r.turns == answerTurns || budget.Alone()) {
 				break
@@ -321,7 +335,7 @@ func (rd *reader) scan(r *reading) outcome {
 			return budgetSpent
 		}
 		h, ok := w.look(p, next)
-		if ok && (h.after > max(r.limit, r.from) || first >= 0 && p+h.size-first > int64(r.max)) {
+		if ok && r.endsBefore(&h, first) {
 			break
 		}
 		if ok {
@@ -357,6 +371,17 @@ func (rd *reader) scan(r *reading) outcome {
 	return rd.readOn(r, p)
 }
 
+// endsBefore says that a batch is beyond what is asked for. first is where that begins which was found, −1: nothing.
+func (r *reading) endsBefore(h *batchAt, first int64) bool {
+	switch {
+	case h.after > max(r.limit, r.from):
+		return true
+	case first >= 0:
+		return h.pos+h.size-first > int64(r.max)
+	}
+	return r.within && h.after > r.from && h.size > int64(r.max)
+}
+
 // awaitBytes wants what is missing of the batch at p. Who has found something answers
 // with that, unless more is on its way already.
 func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outcome {
@@ -378,11 +403,12 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 	}
 	if buf == nil {
 		wish := from + int64(r.max) + readSlack
-		if r.steady {
+		sips := rd.sips(r)
+		if r.steady && !sips {
 			wish = g.size
 		}
 		buf = rd.readMore(g, readcache.Want{
-			Pos: h.missing, Need: h.need, Wish: wish, Limit: rd.scanner.tail, Begun: len(pins) > 0,
+			Pos: h.missing, Need: h.need, Wish: wish, Limit: rd.scanner.tail, Begun: len(pins) > 0, Exact: sips,
 		})
 		if buf == nil {
 			readcache.Unpin(pins)
@@ -395,6 +421,11 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 	r.buf, r.pins = buf, append(pins, buf.Pin())
 	x.waiting = append(x.waiting, r)
 	return readWaits
+}
+
+// sips says that a reading wants little, among many: whole buffers for each would be gone before they are used.
+func (rd *reader) sips(r *reading) bool {
+	return rd.cache.Crowded(rd.readings) && int64(r.max) < rd.cache.BufSize()/4
 }
 
 // readFound answers with [from, to) of the segment, which ends below the offset next.
@@ -416,7 +447,7 @@ func (rd *reader) readFound(r *reading, from, to, next int64) outcome {
 	} else {
 		rd.results = append(rd.results, res)
 	}
-	if r.steady {
+	if r.steady && !rd.sips(r) {
 		rd.readAhead(r.log, g, to)
 	}
 	rd.freeReading(r)
@@ -485,6 +516,7 @@ func (rd *reader) answer(r *reading, code protocol.Code) outcome {
 
 func (rd *reader) freeReading(r *reading) {
 	readcache.Unpin(r.pins)
+	rd.readings--
 	*r = reading{next: rd.spare}
 	rd.spare = r
 }

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"millrace/internal/queue"
 	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/segment/manifest"
@@ -10,8 +11,9 @@ import (
 
 // fill is a buffer of the read cache that lacks bytes, and the segment whose file has them.
 type fill struct {
-	seg *seg
-	buf *readcache.Buf
+	seg  *seg
+	buf  *readcache.Buf
+	load readcache.Load // of its read in flight
 }
 
 // readMore begins to read something of a segment's file. nil: no memory now.
@@ -19,19 +21,19 @@ func (rd *reader) readMore(g *seg, w readcache.Want) *readcache.Buf {
 	x := rd.of(g)
 	if rd.usePages(g, x, &w) {
 		buf := rd.cache.AddWindow(&x.cold, rd.window, w)
-		rd.fills.Push(fill{g, buf})
+		rd.fills.Push(fill{seg: g, buf: buf})
 		return buf
 	}
 	buf := rd.cache.Add(&x.cold, w)
 	if buf != nil {
-		rd.fills.Push(fill{g, buf})
+		rd.fills.Push(fill{seg: g, buf: buf})
 	}
 	return buf
 }
 
 // sendReads sends reads off, a slice of each buffer in turn.
 func (rd *reader) sendReads(out *Effects) {
-	for n := rd.fills.Len(); n > 0 && rd.flying < rd.budget.Reads; n-- {
+	for n := rd.fills.Len(); n > 0 && rd.budget.Room(); n-- {
 		f := rd.fills.Pop()
 		switch g := f.seg; {
 		case !rd.cache.Wants(f.buf):
@@ -44,8 +46,7 @@ func (rd *reader) sendReads(out *Effects) {
 		default:
 			pos, mem := f.buf.Missing(rd.budget.Slice)
 			rd.files.pin(g)
-			rd.flying++
-			rd.budget.Sent(len(mem))
+			f.load = rd.budget.Sent(len(mem))
 			rd.stats.ColdReads++
 			id := rd.newOp(op{kind: opRead, fill: f})
 			out.IO = append(out.IO, IO{ID: id, Kind: IORead, Fd: g.fd.f.Fd(), Off: pos, Mem: mem})
@@ -57,7 +58,7 @@ func (rd *reader) sendReads(out *Effects) {
 func (rd *reader) done(f fill, res int32) {
 	g := f.seg
 	rd.files.unpin(g)
-	rd.flying--
+	rd.budget.Done(f.load)
 	if !rd.cache.Wants(f.buf) {
 		return
 	}
@@ -152,9 +153,11 @@ func (rd *reader) forget(g *seg) {
 
 // reads says that a reading or a search of the log is on its way.
 func (rd *reader) reads(l *Log) bool {
-	for i := range rd.queue.Len() {
-		if (*rd.queue.At(i)).log == l {
-			return true
+	for _, q := range [...]*queue.Queue[*reading]{&rd.queue, &rd.needy} {
+		for i := range q.Len() {
+			if (*q.At(i)).log == l {
+				return true
+			}
 		}
 	}
 	for _, g := range l.segs {

@@ -44,7 +44,8 @@ func (rd *reader) usePages(g *seg, x *segReads, w *readcache.Want) bool {
 	if !g.finished() {
 		limit = w.Limit - w.Limit%rd.window
 	}
-	if x.direct || g.preparing || w.Pos >= limit || !rd.budget.Alone() || !rd.price.Pays(x.cold.WasRead(w.Pos)) {
+	if x.direct || w.Exact || g.preparing || w.Pos >= limit || !rd.budget.Alone() ||
+		!rd.price.Pays(x.cold.WasRead(w.Pos)) {
 		return false
 	}
 	w.Limit = limit
@@ -82,8 +83,7 @@ func (rd *reader) fillWindow(f fill) {
 	p := rd.of(f.seg).pages
 	off, n := f.buf.Window()
 	p.users++
-	rd.flying++
-	rd.budget.Sent(int(n))
+	f.load = rd.budget.Sent(int(n))
 	rd.stats.ColdReads++
 	spent, drop := rd.recycle()
 	rd.job(jobFill, f, func() any {
@@ -100,7 +100,7 @@ func (rd *reader) recycle() (spent fill, drop func()) {
 		if x := rd.segs[at.seg]; x != nil {
 			if buf, mem := x.cold.Retire(at.pos); buf != nil {
 				p := x.pages
-				return fill{at.seg, buf}, func() { p.Drop(mem) }
+				return fill{seg: at.seg, buf: buf}, func() { p.Drop(mem) }
 			}
 		}
 	}
@@ -117,7 +117,7 @@ type filledWindow struct {
 }
 
 func (rd *reader) windowFilled(f fill, w filledWindow) {
-	rd.flying--
+	rd.budget.Done(f.load)
 	if old := w.spent; old.buf != nil && rd.cache.Wants(old.buf) {
 		rd.giveUp(old.seg, old.buf)
 	}
@@ -140,7 +140,7 @@ func (rd *reader) look(g *seg, buf *readcache.Buf) bool {
 	mem, hidden := buf.Hide(rd.now)
 	if hidden {
 		p := rd.of(g).pages
-		rd.call(jobLook, fill{g, buf}, func() any { return p.Here(mem) })
+		rd.call(jobLook, fill{seg: g, buf: buf}, func() any { return p.Here(mem) })
 	}
 	return hidden
 }

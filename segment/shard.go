@@ -237,7 +237,15 @@ func (s *Shard) Yield(n int) bool { return s.mem.yield(n) }
 // the first one whole even if it is larger. The answer comes with Results. It may return less than
 // there is. committed: the reader leaves aborted transactions out and has to know them.
 func (s *Shard) Read(l *Log, from, limit int64, max int, committed bool) (id uint32) {
-	return s.rd.read(l, from, limit, max, committed)
+	return s.rd.read(l, from, limit, max, committed).id
+}
+
+// ReadWithin is Read for a log that follows others in an answer: it brings nothing if the first batch is larger
+// than max.
+func (s *Shard) ReadWithin(l *Log, from, limit int64, max int, committed bool) (id uint32) {
+	r := s.rd.read(l, from, limit, max, committed)
+	r.within = true
+	return r.id
 }
 
 // FindTime searches the first record with a timestamp of at least ts. The answer comes with Results:
@@ -266,7 +274,7 @@ func (s *Shard) openToRead(g *seg) bool {
 	if s.now.Mono < s.fullUntil {
 		return false
 	}
-	s.prepare(g, g.alloc)
+	s.prepare(g, g.alloc, true)
 	return true
 }
 

@@ -136,6 +136,7 @@ type Job struct {
 	ID    uint32
 	Run   func() any
 	Short bool // it does not block: the core's own thread may do it, between two turns
+	Opens bool // a small file for a reader, of which there may be thousands: few had better run at a time
 }
 
 // Result answers Read, FindTime and FindMaxTime.

@@ -61,15 +61,14 @@ type jobOf struct {
 
 func (w *work) newOp(o op) uint32 { return w.ops.Put(o) }
 
-// job queues blocking work for the next turn.
-func (w *work) job(kind jobKind, arg any, run func() any) {
+// job queues blocking work for the next turn. What it returns may be changed until another is queued.
+func (w *work) job(kind jobKind, arg any, run func() any) *Job {
 	w.newJobs = append(w.newJobs, Job{ID: w.jobs.Put(jobOf{kind, arg}), Run: run})
+	return &w.newJobs[len(w.newJobs)-1]
 }
 
 // call queues work that does not block.
-func (w *work) call(kind jobKind, arg any, run func() any) {
-	w.newJobs = append(w.newJobs, Job{ID: w.jobs.Put(jobOf{kind, arg}), Run: run, Short: true})
-}
+func (w *work) call(kind jobKind, arg any, run func() any) { w.job(kind, arg, run).Short = true }
 
 // takeJobs hands the new jobs over.
 func (w *work) takeJobs(out *Effects) {

@@ -76,11 +76,14 @@ func (r *Reader) Load(owners *partdir.Owners, files vfs.FS) (l Loaded) {
 			l.broken(&r.place, partdir.Aborts, 0, rule)
 		}
 	}
-	if l.Err == nil && (len(l.Broken) > 0 || r.mend || !r.sums && r.whole) {
+	if l.Err == nil && (len(l.Broken) > 0 || r.Rebuilds()) {
 		l.Err = r.rebuild(owners, files, &l)
 	}
 	return l
 }
+
+// Rebuilds says that Load is known to read the whole log.
+func (r *Reader) Rebuilds() bool { return r.mend || !r.sums && r.whole }
 
 func (l *Loaded) broken(place *partdir.Segment, ending string, pos int64, rule string) {
 	l.Broken = append(l.Broken, manifest.Corrupt(place.File(ending), pos, rule))

@@ -20,13 +20,14 @@ import (
 // who waited for it has yet to send the next request. So reads are few enough for those moments,
 // and much credit may gather before one goes at any other.
 type Budget struct {
-	Reads int // that may be in flight
+	Reads int // that may be in flight, or smallReads times as many small ones
 	Slice int // bytes of one
 	Work  int // bytes that this turn may yet check
 	// Held: readers wait until no journal write is on its way; Soon: only until the next turn,
 	// so that first is told what has become durable.
 	Held, Soon bool
 
+	flying  Load
 	beside  bool          // somebody writes
 	credit  int64         // bytes that may be read meanwhile; below zero: owed
 	counted clock.Instant // until when time, and
@@ -101,11 +102,32 @@ func (b *Budget) Alone() bool { return !b.beside }
 // Worked says that readers go on in this turn.
 func (b *Budget) Worked() { b.worked = b.counted }
 
-// MayRead says whether a read may go now; others, in flight, are the caller's to count.
+// MayRead says whether a read may go now, if there is Room.
 func (b *Budget) MayRead(now clock.Instant) bool { return !b.beside || now >= b.next }
 
-// Sent takes a read of n bytes from the credit.
-func (b *Budget) Sent(n int) { b.credit -= int64(n) }
+// Load is what reads in flight count, in small ones.
+type Load int
+
+// smallReads count as one, if together they have no more than a slice: who is behind on thousands of logs wants
+// little of each, and would wait for the disk's latency each time.
+const smallReads = 8
+
+// Room says that those in flight leave room for another read.
+func (b *Budget) Room() bool { return int(b.flying) < b.Reads*smallReads }
+
+// Sent takes a read of n bytes from the credit. Its load is for Done.
+func (b *Budget) Sent(n int) Load {
+	small, load := b.Slice/smallReads, Load(1)
+	if n > small {
+		load = smallReads
+	}
+	b.credit -= int64(n)
+	b.flying += load
+	return load
+}
+
+// Done says that a read is over.
+func (b *Budget) Done(load Load) { b.flying -= load }
 
 // Next is when a read may go that could not now; clock.Never: nothing is to be waited for.
 func (b *Budget) Next(now clock.Instant) clock.Instant {

@@ -85,3 +85,18 @@ func TestReadersAlone(t *testing.T) {
 		t.Fatalf("alone: %+v", b)
 	}
 }
+
+// Beside writers one read is in flight, or as many small ones as have its bytes.
+func TestSmallReadsGoTogether(t *testing.T) {
+	for size, want := range map[int]int{4096: smallReads, besideSlice / smallReads: smallReads, besideSlice / 2: 1} {
+		var b Budget
+		b.Turn(5*ms, Writers{Now: true, Last: 5 * ms, Cores: 1})
+		var flying []Load
+		for b.Room() {
+			flying = append(flying, b.Sent(size))
+		}
+		if b.Done(flying[0]); len(flying) != want || !b.Room() {
+			t.Errorf("%d reads of %d bytes, want %d; room after one: %v", len(flying), size, want, b.Room())
+		}
+	}
+}

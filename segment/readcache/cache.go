@@ -49,6 +49,7 @@ type Want struct {
 	Limit int64 // where the file's bytes end
 	Begun bool  // the reader holds some of that batch, or of what is checked with it
 	Ahead bool  // nobody waits for it
+	Exact bool  // no more than the wish is of use, so a window is not
 }
 
 // BufSize is the largest usual size of a buffer.
@@ -122,6 +123,9 @@ func (c *Cache) Turn(now clock.Instant) { c.now = now }
 
 // Over says that the buffers take more than their share.
 func (c *Cache) Over() bool { return c.bytes > c.most() }
+
+// Crowded says that there is no room for a whole buffer for each of so many readers.
+func (c *Cache) Crowded(readers int) bool { return int64(readers)*c.BufSize() > 2*c.most() }
 
 // MayReadAhead says whether there is room for a buffer that nobody waits for.
 func (c *Cache) MayReadAhead() bool { return c.ahead+c.BufSize() <= c.most()/2 }
