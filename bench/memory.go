@@ -125,10 +125,36 @@ func (b *brokers) readThrice(ctx context.Context, c *record.Experiment, l *recor
 	if _, err := p.run(ctx, "memory", "--max-bytes", gigabytes(10)); err != nil {
 		return nil, err
 	}
+	return p.passes(ctx, l, "pass")
+}
+
+// backlog: what lies in two topics of so many partitions each is read three times, from the disk at first.
+func (b *brokers) backlog(name, title, each string, args ...string) *record.Load {
+	measure := func(ctx context.Context, c *record.Experiment, l *record.Load, v *record.Variant, round int) (
+		*record.Sample, error) {
+		p, err := b.begin(ctx, c, v, fmt.Sprintf("%s-%d", name, round))
+		defer discard(p.n)
+		if err != nil {
+			return nil, err
+		}
+		if _, err := p.run(ctx, "scatter", "--partitions", each); err != nil {
+			return nil, err
+		}
+		dropCache(ctx, c)
+		return p.passes(ctx, l, "gather", args...)
+	}
+	return alone(0, name, "1 GB in "+title+" from the start, three times",
+		"bin/loadgen run bench/scenarios/"+shortFile+" --only scatter,gather", both, measure, goal(record.Pass1Cost),
+		goal(record.Pass2Cost), goal(record.Pass3Cost), goal(record.Pass1Bytes), goal(record.Pass2Bytes),
+		goal(record.Pass3Bytes))
+}
+
+// passes make the sample of a load that reads, three times.
+func (p *phases) passes(ctx context.Context, l *record.Load, only string, args ...string) (*record.Sample, error) {
 	p.s.Disturbed = ""
 	for _, pass := range []struct{ cost, bytes string }{{record.Pass1Cost, record.Pass1Bytes},
 		{record.Pass2Cost, record.Pass2Bytes}, {record.Pass3Cost, record.Pass3Bytes}} {
-		x, err := p.run(ctx, "pass")
+		x, err := p.run(ctx, only, args...)
 		if err != nil {
 			return nil, err
 		}

@@ -51,10 +51,21 @@ func produceShort(b *brokers) []*record.Load {
 			goal(record.P99)),
 		short("wide", "100 B, one per request, 64 × 1 in flight", builds, goal(record.CPUPerMillion, 1.0/6),
 			goal(record.Messages), goal(record.P99)),
-		short("large", largeTitle, builds, goal(record.CPUPerMillion), goal(record.CPUPerGB, 1.0/5),
-			goal(record.Bytes), goal(record.P99)),
+		short("large", largeTitle, builds, goal(record.CPUPerMillion), largeGoal(), goal(record.Bytes),
+			goal(record.P99)),
 		half,
 	}
+}
+
+// largeGoal is a sixth of Kafka's cost where that is over 3 CPU-s/GB, and 1/3.5 where it is under 1.5: the kernel's
+// copy from the socket is most of ours on any host. In between it is in proportion.
+func largeGoal() record.Asked {
+	a := goal(record.CPUPerGB, 1.0/6)
+	a.Scale = func(dear, kafka float64) float64 {
+		const cheap = 1 / 3.5
+		return cheap + (dear-cheap)*min(max((kafka-1.5)/1.5, 0), 1)
+	}
+	return a
 }
 
 // alike is a load under which ours may be 2 % worse than a contestant.

@@ -109,9 +109,12 @@ func (c *Experiment) judge(l *Load, ours *Variant, a Asked) (view.Row, bool) {
 	}
 	late := 0
 	for _, theirs := range ours.rivals(c.variants, l) {
-		row.Values = append(row.Values, view.NewValue(theirs.Of, c.values(l, f, theirs.Name)))
+		value := view.NewValue(theirs.Of, c.values(l, f, theirs.Name))
+		row.Values = append(row.Values, value)
 		r, voided := c.ratio(l, f, ours.Name, theirs)
-		r.Goal = a.Goals[theirs.Of]
+		if r.Goal = a.Goals[theirs.Of]; r.Goal > 0 && a.Scale != nil {
+			r.Goal = a.Scale(r.Goal, value.Median)
+		}
 		row.Ratios = append(row.Ratios, r)
 		late = max(late, voided)
 	}

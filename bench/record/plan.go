@@ -35,8 +35,10 @@ type Variant struct {
 type Asked struct {
 	Figure string
 	Goals  map[string]float64 // by contestant: ours ÷ theirs
-	Most   float64            // that ours may be; 0: as it comes
-	Least  float64            // that it must be
+	// Scale makes the goals depend on the contestant's median; nil: they do not.
+	Scale func(goal, theirs float64) float64
+	Most  float64 // that ours may be; 0: as it comes
+	Least float64 // that it must be
 }
 
 // Load is one shape of load.

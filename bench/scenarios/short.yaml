@@ -30,6 +30,11 @@ loads:
   - {name: memory, mode: produce, topic: memory, create: true, connections: 4, in-flight: 4, batch: 512, size: 1024,
      warmup: 0s, duration: 10m, max-bytes: 10GB}
   - {name: pass, mode: consume, topic: memory, consumers: 4, from: start, warmup: 0s, duration: 10m}
+  # Thousands of partitions, read with the limits that Kafka's consumer has by default.
+  - {name: scatter, mode: produce, topic: scattered, create: true, topics: 2, partitions: 5000, connections: 4,
+     in-flight: 16, batch: 64, warmup: 0s, duration: 10m, max-bytes: 1GB}
+  - {name: gather, mode: consume, topic: scattered, topics: 2, from: start, fetch-bytes: 50MiB, partition-bytes: 1MiB,
+     warmup: 0s, duration: 10m}
   - name: tail
     about: 64 MB of the newest again and again
     mode: consume
