@@ -194,7 +194,7 @@ func (b *readTable) readCold(c *Core, s *readSub, i int, r segment.Result) {
 		rd.code == protocol.OffsetOutOfRange && !c.sure(part):
 		rd.code = protocol.NotLeaderOrFollower
 	case rd.bytes == 0 && rd.code == protocol.None:
-		if b.watch(s, i, part); blocked { // else there is nothing whole within the limits
+		if b.watch(s, i, part); blocked || s.pinBlocked { // else there is nothing whole within the limits
 			b.blockPins(part)
 		}
 	}

@@ -403,12 +403,12 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 	}
 	if buf == nil {
 		wish := from + int64(r.max) + readSlack
-		sips := rd.sips(r)
-		if r.steady && !sips {
+		exactly := rd.readsExactly(r)
+		if r.steady && !exactly {
 			wish = g.size
 		}
 		buf = rd.readMore(g, readcache.Want{
-			Pos: h.missing, Need: h.need, Wish: wish, Limit: rd.scanner.tail, Begun: len(pins) > 0, Exact: sips,
+			Pos: h.missing, Need: h.need, Wish: wish, Limit: rd.scanner.tail, Begun: len(pins) > 0, Exact: exactly,
 		})
 		if buf == nil {
 			readcache.Unpin(pins)
@@ -423,8 +423,8 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 	return readWaits
 }
 
-// sips says that a reading wants little, among many: whole buffers for each would be gone before they are used.
-func (rd *reader) sips(r *reading) bool {
+// readsExactly says that a reading wants little, among many: whole buffers for each would be gone before they are used.
+func (rd *reader) readsExactly(r *reading) bool {
 	return rd.cache.Crowded(rd.readings) && int64(r.max) < rd.cache.BufSize()/4
 }
 
@@ -447,7 +447,7 @@ func (rd *reader) readFound(r *reading, from, to, next int64) outcome {
 	} else {
 		rd.results = append(rd.results, res)
 	}
-	if r.steady && !rd.sips(r) {
+	if r.steady && !rd.readsExactly(r) {
 		rd.readAhead(r.log, g, to)
 	}
 	rd.freeReading(r)
