@@ -352,14 +352,8 @@ func TestReadsAreBoundedPerTurn(t *testing.T) {
 		most := uint64(1 << 20)
 		if s.rd.budget.Reads == 1 {
 			most, small = 64<<10, true
-			large := 0
-			for _, e := range c.waiting {
-				if e.io != nil && e.io.Kind == IORead && len(e.io.Mem) > 32<<10 {
-					large++
-				}
-			}
-			if large > 2 {
-				t.Fatalf("%d reads in flight", large)
+			if n := eighthsInFlight(s); n > 2*8 {
+				t.Fatalf("%d eighths of a read in flight", n)
 			}
 		}
 		if did := s.stats.ColdChecked - before; did > 2*most+250_000 {
@@ -379,4 +373,17 @@ func TestReadsAreBoundedPerTurn(t *testing.T) {
 	}
 	c.settle()
 	c.stop()
+}
+
+// eighthsInFlight counts reads and the filling of windows; a small one is an eighth.
+func eighthsInFlight(s *Shard) (n int) {
+	for o := range s.ops.All {
+		n += int(o.fill.load)
+	}
+	for job := range s.jobs.All {
+		if job.kind == jobFill {
+			n += int(job.arg.(fill).load)
+		}
+	}
+	return n
 }
