@@ -2,10 +2,7 @@ package broker
 
 import (
 	"bytes"
-	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -30,6 +27,7 @@ type backlog struct {
 // Who is behind on many partitions gets full answers, whatever the sizes and limits.
 func TestBacklogOfManyPartitions(t *testing.T) {
 	const mib, plenty, little = 1 << 20, "1073741824", "25165824"
+	const fromDisk = "millrace_process_disk_read_bytes_total"
 	skewed := append(slices.Repeat([]int{10}, 200), 400_000)
 	for _, b := range []backlog{
 		{"little of each", 700, slices.Repeat([]int{900}, 8), 0, mib, mib, plenty, 700_000, 1.1},
@@ -43,9 +41,9 @@ func TestBacklogOfManyPartitions(t *testing.T) {
 				p := Start(t, "", args...)
 				b.write(t, p)
 				p = p.Again(t, false, append(args, "--set", "memory.bytes="+b.memory)...)
-				before := fromDisk(t, p)
+				before := p.metric(t, fromDisk)
 				answers, size := b.read(t, p)
-				disk := fromDisk(t, p) - before
+				disk := p.metric(t, fromDisk) - before
 				t.Logf("%d bytes in %d answers, %.0f from the disk", size, answers, disk)
 				if size/answers < b.leastAnswer || disk > b.mostFromDisk*float64(size) {
 					t.Fail()
@@ -53,16 +51,6 @@ func TestBacklogOfManyPartitions(t *testing.T) {
 			})
 		})
 	}
-}
-
-// fromDisk is how many bytes the kernel has read for the process.
-func fromDisk(t *testing.T, p *Process) (n float64) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.Pid()))
-	must(t, err)
-	_, value, _ := strings.Cut(string(text), "read_bytes:")
-	_, err = fmt.Sscan(value, &n)
-	must(t, err)
-	return n
 }
 
 func (b *backlog) write(t *testing.T, p *Process) {

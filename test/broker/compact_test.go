@@ -54,7 +54,11 @@ func (x *compaction) check() {
 func (p *Process) metric(t *testing.T, name string, label ...string) (sum float64) {
 	t.Helper()
 	_, page := p.probe(t, "/metrics")
-	series := regexp.MustCompile(`(?m)^` + name + `\{[^}]*` + strings.Join(label, "") + `[^}]*\} (\S+)$`)
+	labels := `(?:\{[^}]*\})?`
+	if len(label) > 0 {
+		labels = `\{[^}]*` + strings.Join(label, "") + `[^}]*\}`
+	}
+	series := regexp.MustCompile(`(?m)^` + name + labels + ` (\S+)$`)
 	for _, m := range series.FindAllStringSubmatch(page, -1) {
 		v, err := strconv.ParseFloat(m[1], 64)
 		must(t, err)
