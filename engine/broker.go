@@ -18,6 +18,7 @@ import (
 
 	"millrace/engine/coord"
 	"millrace/internal/arena"
+	"millrace/internal/sched"
 	"millrace/internal/vfs"
 	"millrace/netio"
 	"millrace/protocol"
@@ -326,12 +327,8 @@ func (b *Broker) launch() error {
 			"socket.request.max.bytes", b.cfg.RequestMaxBytes, "taken", most,
 			"core_memory", b.pools[0].Budget())
 	}
-	cpus := allowedCPUs()
 	for i, c := range b.cores {
-		cpu := -1
-		if len(cpus) > len(b.cores) { // brokers of one host begin at different processors: by port
-			cpu = cpus[(len(cpus)-1-i+int(b.bound[0].Port))%len(cpus)]
-		}
+		cpu := sched.Processor(i, len(b.cores), int(b.bound[0].Port))
 		d := &driver{core: c, ring: b.rings[i], jobs: b.jobs, cpu: cpu, done: make(chan struct{})}
 		b.drivers = append(b.drivers, d)
 	}

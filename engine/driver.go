@@ -37,11 +37,7 @@ func (d *driver) run(clk clock.Clock) {
 	runtime.LockOSThread() // never unlocked: the thread dies with the goroutine
 	defer close(d.done)
 	debug.SetPanicOnFault(true) // a disk may fail under the page cache: who reads there takes the fault
-	if d.cpu >= 0 {
-		var set unix.CPUSet
-		set.Set(d.cpu)
-		_ = unix.SchedSetaffinity(0, &set) // a wish: a container may forbid it
-	}
+	sched.Pin(d.cpu)
 	sched.Urgent()
 	var in Input
 	var out Output
@@ -175,18 +171,4 @@ func (p *jobPool) loop() {
 		p.mu.Unlock()
 		f()
 	}
-}
-
-// allowedCPUs are the processors that this process may run on.
-func allowedCPUs() (list []int) {
-	var set unix.CPUSet
-	if unix.SchedGetaffinity(0, &set) != nil {
-		return nil
-	}
-	for i := range len(set) * 64 {
-		if set.IsSet(i) {
-			list = append(list, i)
-		}
-	}
-	return list
 }
