@@ -75,7 +75,7 @@ func FuzzToolsFigures(f *testing.F) {
 // Every load names variants and figures that there are, and a load that its scenario has.
 func TestLoads(t *testing.T) {
 	b := &brokers{plan: &record.Plan{Workspace: &workspace.Workspace{Repo: "..", Work: t.TempDir()}}, jars: &kafka.Jars{}}
-	variants := append(b.variants(), b.tlsVariants()...)
+	variants := slices.Concat(b.variants(), b.tlsVariants(), b.floorVariants())
 	t.Setenv("BEFORE", "another") // in place of another number of cores
 	variants = append(variants, b.variants()...)
 	for name, x := range experiments {

@@ -50,9 +50,14 @@ var experiments = map[string]experiment{
 
 	"tls": {title: "What TLS, ACLs and quotas cost", short: true, variants: (*brokers).tlsVariants,
 		loads: (*brokers).tlsLoads},
+	"floor": {title: "What the host allows at all", short: true, steady: true, variants: (*brokers).floorVariants,
+		loads: floorLoads},
 }
 
 func run(ctx context.Context) error {
+	if len(os.Args) == 5 && os.Args[1] == serveFloor {
+		return floorServes(ctx, os.Args[2], os.Args[3], os.Args[4])
+	}
 	names := slices.Sorted(maps.Keys(experiments))
 	if len(os.Args) != 2 || !slices.Contains(names, os.Args[1]) {
 		return fmt.Errorf("usage: bench %s", strings.Join(names, "|"))

@@ -128,6 +128,9 @@ type load struct{ file, only string }
 
 // warm puts every kind of load on a variant; on a JVM for as long as the plan says.
 func (b *brokers) warm(ctx context.Context, c *record.Experiment, v *record.Variant) error {
+	if v.Of == bare {
+		return nil
+	}
 	if b.steady {
 		if err := age(ctx, c, v); err != nil {
 			return err

@@ -42,6 +42,17 @@ func Millrace(binary, dir, name string, args ...string) *Node {
 	return n
 }
 
+// Program is a server that listens on the address which it gets as its last argument.
+func Program(binary, dir, name string, args ...string) *Node {
+	n := &Node{Name: name, Dir: dir}
+	n.launch = func(context.Context) (*process.Process, string, error) {
+		addr := fmt.Sprintf("127.0.0.1:%d", portLikeDefault())
+		p, err := process.Start(exec.Command(binary, append(args, addr)...), filepath.Join(dir, "server.log"))
+		return p, addr, err
+	}
+	return n
+}
+
 // Kafka is a real Apache Kafka.
 func Kafka(jars *kafka.Jars, dir, name string, extra map[string]string) *Node {
 	n := &Node{Name: name, Dir: dir, JVM: true}

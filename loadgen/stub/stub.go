@@ -73,16 +73,20 @@ type node struct {
 	dead  atomic.Bool
 }
 
-// Start listens and serves until Close.
-func Start(o Options) (*Stub, error) {
+func newStub(o Options) *Stub {
 	if o.Partitions <= 0 {
 		o.Partitions = 8
 	}
+	return &Stub{o: o, started: time.Now(), topics: map[string]*topic{},
+		codes: map[protocol.Key]protocol.Code{}, grew: make(chan struct{})}
+}
+
+// Start listens and serves until Close.
+func Start(o Options) (*Stub, error) {
 	if len(o.Listen) == 0 {
 		o.Listen = []string{"127.0.0.1:0"}
 	}
-	s := &Stub{o: o, started: time.Now(), topics: map[string]*topic{},
-		codes: map[protocol.Key]protocol.Code{}, grew: make(chan struct{})}
+	s := newStub(o)
 	for i, addr := range o.Listen {
 		n := &node{stub: s, id: int32(i), conns: map[net.Conn]bool{}}
 		if err := n.listen(addr); err != nil {
@@ -92,7 +96,7 @@ func Start(o Options) (*Stub, error) {
 		s.nodes = append(s.nodes, n)
 	}
 	for _, name := range o.Topics {
-		s.create(name, o.Partitions)
+		s.create(name, s.o.Partitions)
 	}
 	for _, n := range s.nodes {
 		n.done.Go(n.accept)
