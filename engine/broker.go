@@ -174,7 +174,7 @@ func (b *Broker) openStorage() error {
 		Durability: b.cfg.Durability,
 		JournalDir: b.cfg.JournalDir, JournalFile: b.cfg.JournalFile, JournalMax: b.cfg.JournalMaxBytes / int64(n),
 		CacheBytes: b.cfg.CacheBytes / int64(n), Log: b.cfg.Log, Now: b.cfg.Clock.Now,
-		Serial: b.cfg.serial, OpenFiles: b.cfg.OpenFiles, LapsFrom: b.cfg.lapsFrom,
+		Serial: b.cfg.serial, OpenFiles: b.cfg.OpenFiles, LapsFrom: b.cfg.lapsFrom, ThroughMin: b.cfg.ThroughMin,
 	}, n, b.known())
 	if err != nil {
 		return err

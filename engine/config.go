@@ -64,6 +64,7 @@ type Config struct {
 	JournalFile     int64  // bytes of one journal file
 	JournalDir      string // journal.dir: of the journal files; "": in DataDir
 	JournalMaxBytes int64  // journal.max.bytes: all cores together
+	ThroughMin      int    // write.through.min.bytes: as in segment.Options
 	OpenFiles       int    // segment files of all cores that may be open; 0: storage's default
 	Journals        int    // journal.count: the first so many cores own partitions; 0: as the disk suits
 

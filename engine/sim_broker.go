@@ -29,7 +29,7 @@ type SimHooks struct {
 // turns install the image and accept connections.
 func NewSimBroker(cfg Config, open OpenQuorum, s SimHooks) (*SimBroker, error) {
 	cfg.serial, cfg.snapshotEach, cfg.alignFrom = true, 512, 2048
-	cfg.lapsFrom = 1 << (cfg.Seed % 7)
+	cfg.lapsFrom, cfg.ThroughMin = 1<<(cfg.Seed%7), 8<<10
 	b := &Broker{
 		cfg: cfg, started: time.Now(), fatal: make(chan error, 1), bound: s.Bound, fds: s.Fds,
 		ready: make(chan struct{}),

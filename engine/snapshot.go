@@ -177,7 +177,7 @@ func (c *Core) figuresOf(apis int) status.Core {
 		return s
 	}
 	st := c.shard.Stats()
-	s.JournalBytes, s.Commits, s.TwoSteps = st.CommitBytes, st.Commits, st.TwoSteps
+	s.JournalBytes, s.Commits, s.TwoSteps, s.ThroughBytes = st.CommitBytes, st.Commits, st.TwoSteps, st.Through
 	s.CommitSize, s.CommitLatency = st.CommitSize, st.CommitTime
 	s.SegmentBytes = st.Flushed
 	s.Copied.Tail, s.Copied.Journal = st.TailCopied, st.Copied

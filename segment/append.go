@@ -42,8 +42,12 @@ func (s *Shard) append(l *Log, v batch.View, in *arena.Buf, now int64) Seq {
 		Kind: journal.Append, TP: l.TP, Epoch: v.LeaderEpoch(), Offset: v.BaseOffset(),
 		Gap: v.BaseOffset() > l.marks.End, Segment: g.base, Pos: uint32(g.size), Version: uint16(l.version),
 	}
-	abs := l.tail.end
+	abs, through := l.tail.end, s.goesThrough(g, len(v))
 	l.take(g, v, in, now)
+	if through {
+		s.awaitThrough(g)
+		return s.j.AppendThrough(&l.journal, &e, len(v), abs, l.marks.End)
+	}
 	seq := s.j.Append(&l.journal, &e, v, abs, l.marks.End)
 	if l.flushable(s.eager()) {
 		s.queueFlush(l)

@@ -24,7 +24,7 @@ type checkpointer struct {
 	snapshot // its number counts checkpoints
 	laps
 	state   checkpointState
-	first   bool  // one is wanted because a journal was replayed
+	first   bool  // one is wanted though the journal has room
 	at      int   // next log to walk
 	waiting int   // logs with writes to wait for
 	room    int64 // of the journal: its logs should be written when half of that is gone
@@ -82,9 +82,19 @@ func (s *Shard) checkpointTurn() {
 	if w.state == checkpointFlushing && w.waiting == 0 && w.again {
 		w.walk()
 	}
-	if w.state == checkpointFlushing && w.waiting == 0 && s.now.Mono >= s.fullUntil {
+	if s.checkpointFlushed() && s.now.Mono >= s.fullUntil {
 		s.writeCheckpoint()
 	}
+}
+
+// checkpointFlushed says that the running one has its logs written, and that nobody else syncs them (throughPauses).
+func (s *Shard) checkpointFlushed() bool {
+	return s.checkpoint.state == checkpointFlushing && s.checkpoint.waiting == 0 && len(s.through.logs) == 0
+}
+
+// over says that the checkpoint of a number is durable; 0 is that of none.
+func (w *checkpointer) over(number uint64) bool {
+	return number > 0 && (w.number > number || w.number == number && w.state == checkpointIdle)
 }
 
 func (s *Shard) checkpointDue() bool {

@@ -78,10 +78,7 @@ func (s *Shard) ConfigureCleaner(cfg CleanerConfig) {
 }
 
 // holds says that a durable checkpoint has the segment as it is in its file.
-func (w *checkpointer) holds(g *seg) bool {
-	return g.finished() && g.inCheckpoint > 0 &&
-		(w.number > g.inCheckpoint || w.number == g.inCheckpoint && w.state == checkpointIdle)
-}
+func (w *checkpointer) holds(g *seg) bool { return g.finished() && w.over(g.inCheckpoint) }
 
 // judge says how dirty the log is. With all, segments count that are sealed but not yet
 // whole in their files.

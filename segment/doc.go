@@ -13,7 +13,7 @@
 // which are written from the tail later and in large pieces. Formats: docs/FORMATS.md.
 //
 // A large batch is copied once: the journal write gathers the tail's own blocks. One that was received aligned is
-// not copied at all (align.go).
+// not copied at all (align.go). Where such batches queue they are not in the journal either (through.go).
 //
 // A checkpoint writes out what the tails hold, notes every log in a checkpoint file, and
 // by this gives old journal files back. What does not fill a 4 KiB block stays in
@@ -23,7 +23,7 @@
 //
 //	I1  Start ≤ LastStable ≤ High ≤ Durable ≤ Written ≤ End.
 //	I2  Offsets only grow, but for Truncate, and are dense but for what compaction left out.
-//	I3  Records are acknowledged when the journal has them for good, and readable when Publish
+//	I3  Records are acknowledged when the journal has their entry for good, and readable when Publish
 //	    says so, not before that.
 //	I4  Acknowledged bytes are rewritten only while a second copy of them is durable
 //	    in the journal or in the checkpoint.
@@ -37,4 +37,6 @@
 //	I9  What a journal write names of a tail is held, and is not changed by later appends.
 //	I10 A log is one shard's. It becomes another's by one durable record (move.go), and
 //	    only then is anything of it written or acknowledged there.
+//	I11 An entry of a batch that was written through is staged only when every whole block of its
+//	    log up to there is durable in a file that a checkpoint names. They are never written again.
 package segment

@@ -32,7 +32,7 @@ func (s *Shard) drainTurn() {
 	if s.drainBy == 0 {
 		s.drainBy = s.now.Mono.Add(drainPatience)
 	}
-	if s.fl.flying > 0 || len(s.newJobs) > 0 || s.jobs.Len() > 0 {
+	if s.fl.flying > 0 || len(s.through.logs) > 0 || len(s.newJobs) > 0 || s.jobs.Len() > 0 {
 		return
 	}
 	switch {
@@ -83,7 +83,7 @@ func (s *Shard) busyNow() bool {
 		return false
 	case s.j.Due(), len(s.newJobs) > 0:
 		return true
-	case s.checkpoint.state == checkpointWalking, s.checkpoint.state == checkpointFlushing && s.checkpoint.waiting == 0:
+	case s.checkpoint.state == checkpointWalking, s.checkpointFlushed():
 		return true
 	case s.checkpoint.state == checkpointIdle && s.checkpointDue():
 		return true

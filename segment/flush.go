@@ -8,6 +8,7 @@ import (
 
 	"millrace/internal/clock"
 	"millrace/internal/invariant"
+	"millrace/internal/mutant"
 	"millrace/internal/queue"
 	"millrace/internal/spare"
 	"millrace/segment/journal"
@@ -31,7 +32,8 @@ import (
 type flusher struct {
 	queue  queue.Queue[*Log]
 	flying int
-	bytes  int // of those
+	paced  int // of those: not written through
+	bytes  int // of these
 	most   int // that may fly now
 	room   int // bytes of them
 	piece  int // bytes of one write
@@ -111,7 +113,7 @@ func (s *Shard) sealed(l *Log, g *seg) {
 // flushTo wants whole blocks below abs written.
 func (s *Shard) flushTo(l *Log, abs int64) {
 	l.goalAbs = max(l.goalAbs, abs)
-	if l.inFlush || l.fault != nil {
+	if l.inFlush || l.fault != nil || l.through.seg != nil {
 		return
 	}
 	l.inFlush = true
@@ -140,7 +142,7 @@ func (s *Shard) flush(out *Effects) {
 			return
 		}
 		l := *f.queue.Front()
-		if !l.dropped && !s.flushLog(l, out) {
+		if l.forFlusher() && !s.flushLog(l, out) {
 			return
 		}
 		f.queue.Pop().inFlush = false
@@ -204,7 +206,7 @@ func (f *flusher) alternate(c journal.Sent, now clock.Instant) {
 }
 
 // free says whether another piece may fly.
-func (f *flusher) free() bool { return f.flying < f.most && f.bytes < f.room }
+func (f *flusher) free() bool { return f.paced < f.most && f.bytes < f.room }
 
 // ready says whether something of the queue may be sent off now.
 func (f *flusher) ready() bool {
@@ -225,8 +227,9 @@ func (l *Log) due(c *chunk) (to int, due bool) {
 
 // segWrite is one write to a segment's file, of chunks that follow each other.
 type segWrite struct {
-	chunks []*chunk
-	vec    [][]byte
+	chunks  []*chunk
+	vec     [][]byte
+	through bool
 }
 
 // flushLog sends what is ready of one log. False: there is more, but no room.
@@ -245,7 +248,7 @@ func (s *Shard) flushLog(l *Log, out *Effects) bool {
 			s.prepare(c.seg, ceil(end), false)
 			return true // queued again when the file is there
 		}
-		s.flushChunks(live[i:i+n], end, out)
+		s.flushChunks(live[i:i+n], end, false, out)
 	}
 	return true
 }
@@ -267,20 +270,32 @@ func (l *Log) piece(chunks []*chunk, most int) (n int, end int64) {
 	return n, end
 }
 
-func (s *Shard) flushChunks(chunks []*chunk, end int64, out *Effects) {
-	w, g := s.fl.writes.Get(), chunks[0].seg
-	w.chunks = append(w.chunks, chunks...)
+// fly notes that a write has a chunk up to mem[to], and returns the blocks that it has to write.
+func (f *flusher) fly(c *chunk, to int, paced, durable bool) []byte {
+	c.flying = to - c.flushed
+	f.flying++
+	if paced {
+		f.paced, f.bytes = f.paced+1, f.bytes+c.flying
+	}
+	if t := &c.log.through; !durable {
+		t.plain = max(t.plain, c.abs+int64(to))
+	}
+	return c.mem[c.flushed:ceil(int64(to))]
+}
+
+// flushChunks sends one write off. through: the journal waits for it.
+func (s *Shard) flushChunks(chunks []*chunk, end int64, through bool, out *Effects) {
+	w, g, dsync := s.fl.writes.Get(), chunks[0].seg, through && s.j.Dsync()
+	w.chunks, w.through = append(w.chunks, chunks...), through
 	for _, c := range chunks {
-		to := min(c.ready(), int(end-c.pos))
-		c.flying = to - c.flushed
-		s.fl.flying++
-		s.fl.bytes += c.flying
-		w.vec = append(w.vec, c.mem[c.flushed:ceil(int64(to))])
+		w.vec = append(w.vec, s.fl.fly(c, min(c.ready(), int(end-c.pos)), !through, dsync))
 	}
 	s.files.pin(g)
-	s.fl.beside = s.j.Sequence()
+	if !through {
+		s.fl.beside = s.j.Sequence()
+	}
 	out.IO = append(out.IO, IO{
-		ID: s.newOp(op{kind: opFlush, write: w}), Kind: IOWrite, Fd: g.fd.f.Fd(),
+		ID: s.newOp(op{kind: opFlush, write: w}), Kind: IOWrite, Fd: g.fd.f.Fd(), Dsync: dsync && !mutant.ThroughPlain,
 		Off: chunks[0].pos + int64(chunks[0].flushed), Vec: w.vec,
 	})
 }
@@ -333,7 +348,7 @@ func (s *Shard) prepared(g *seg, p preparedFile) {
 func (s *Shard) flushDone(w *segWrite, res int32) {
 	g := w.chunks[0].seg
 	for i, c := range w.chunks {
-		s.pieceDone(c, res)
+		s.pieceDone(c, res, !w.through)
 		if res > 0 {
 			if res -= int32(len(w.vec[i])); res <= 0 {
 				res = -int32(syscall.EAGAIN) // short: the others go again
@@ -347,13 +362,15 @@ func (s *Shard) flushDone(w *segWrite, res int32) {
 	s.fl.writes.Put(w)
 }
 
-func (s *Shard) pieceDone(c *chunk, res int32) {
+func (s *Shard) pieceDone(c *chunk, res int32, paced bool) {
 	g, l := c.seg, c.log
 	want := int(ceil(int64(c.flying)))
 	done := c.flying
 	c.flying = 0
 	s.fl.flying--
-	s.fl.bytes -= done
+	if paced {
+		s.fl.paced, s.fl.bytes = s.fl.paced-1, s.fl.bytes-done
+	}
 	if c.orphan {
 		s.mem.freeChunk(c)
 		return

@@ -60,7 +60,7 @@ type batchPiece struct {
 }
 
 // small says that what waits of the log goes in a batch.
-func (l *Log) small() bool { return l.dropped || l.goalAbs-l.flushedAbs <= smallDebt }
+func (l *Log) small() bool { return !l.forFlusher() || l.goalAbs-l.flushedAbs <= smallDebt }
 
 // flushBatches sends batches off while small logs wait. It ends at the first log that is
 // not small.
@@ -70,7 +70,7 @@ func (s *Shard) flushBatches() {
 		b := f.spare.Get()
 		for f.queue.Len() > 0 && len(b.work) < batchLogs && b.bytes < f.batch {
 			l := *f.queue.Front()
-			if !l.dropped {
+			if l.forFlusher() {
 				if !l.small() {
 					break
 				}
@@ -110,14 +110,10 @@ func (s *Shard) batchLog(l *Log, b *flushBatch) {
 			}
 			w = b.add(c.seg)
 		}
-		c.flying = to - c.flushed
-		s.fl.flying++
-		s.fl.bytes += c.flying
+		mem := s.fl.fly(c, to, true, false)
 		b.bytes += c.flying
 		w.need = max(w.need, c.pos+ceil(int64(to)))
-		w.pieces = append(w.pieces, batchPiece{
-			chunk: c, mem: c.mem[c.flushed:ceil(int64(to))], off: c.pos + int64(c.flushed),
-		})
+		w.pieces = append(w.pieces, batchPiece{chunk: c, mem: mem, off: c.pos + int64(c.flushed)})
 	}
 	s.settleWork(l, b)
 }
@@ -213,7 +209,7 @@ func (s *Shard) batchDone(b *flushBatch) {
 		w := &b.work[i]
 		g := w.seg
 		for k := range w.pieces {
-			s.pieceDone(w.pieces[k].chunk, w.pieces[k].res)
+			s.pieceDone(w.pieces[k].chunk, w.pieces[k].res, true)
 		}
 		if w.prepares {
 			s.prepared(g, w.done) // it lets go of the file, too

@@ -43,6 +43,7 @@ type Log struct {
 	journal    journal.Log
 	flushedAbs int64 // bytes below are in segment files
 	goalAbs    int64 // bytes below are wanted there
+	through    logThrough
 
 	aborts         bool // it has markers of aborted transactions, or had some
 	advanced       bool
@@ -121,13 +122,17 @@ func (l *Log) active() *seg {
 // take puts a stamped batch behind the log's end: the same for live appends and
 // for the replay of a journal.
 func (l *Log) take(g *seg, v batch.View, in *arena.Buf, now int64) {
-	base, next := v.BaseOffset(), v.NextOffset()
-	invariant.Check(base >= l.marks.End && next > base) // I2
-	g.gaps = g.gaps || base > l.marks.End
-	if in == nil || !l.putUncopied(g, base, v, in) {
+	if base := v.BaseOffset(); in == nil || !l.putUncopied(g, base, v, in) {
 		l.put(base, v)
 	}
-	size := int64(len(v))
+	l.extend(g, v, now)
+}
+
+// extend is take but for the bytes. Of any other batch than a marker it needs the header alone.
+func (l *Log) extend(g *seg, v batch.View, now int64) {
+	base, next, size := v.BaseOffset(), v.NextOffset(), v.WholeSize()
+	invariant.Check(base >= l.marks.End && next > base) // I2
+	g.gaps = g.gaps || base > l.marks.End
 	if g.size == 0 {
 		g.created, g.firstMax = now, v.MaxTimestamp()
 	}
@@ -322,6 +327,9 @@ func (l *Log) Cleaned() int64 { return l.clean.dirty }
 
 // Frozen says that nothing may be appended now: the log is being cut.
 func (l *Log) Frozen() bool { return l.cutting }
+
+// forFlusher says that the flusher writes it: it is neither gone nor written through.
+func (l *Log) forFlusher() bool { return !l.dropped && l.through.seg == nil }
 
 // busy says whether something in flight still names the log's files.
 func (l *Log) busy() bool {

@@ -145,7 +145,7 @@ func (s *Shard) stopsCleaning(l *Log) bool {
 // settled says that nothing is in flight of a frozen log, the last entry of which was staged by
 // then, and all its whole blocks are in files.
 func (s *Shard) settled(l *Log, last Seq) bool {
-	if s.j.Durable() < last || s.checkpoint.state != checkpointIdle || !s.stopsCleaning(l) {
+	if s.j.Durable() < last || l.through.seg != nil || s.checkpoint.state != checkpointIdle || !s.stopsCleaning(l) {
 		return false
 	}
 	invariant.Check(!l.journal.Waits())

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"path/filepath"
@@ -26,8 +27,9 @@ const (
 	defaultJournalMax  = 512 << 20
 	defaultCache       = 64 << 20
 	defaultOpenFiles   = 4096
-	defaultLapsFrom    = 2048     // fewer get large writes from a whole checkpoint, too
-	defaultZeroCopyMin = 64 << 10 // below it a copy is cheaper than two more blocks
+	defaultLapsFrom    = 2048      // fewer get large writes from a whole checkpoint, too
+	defaultZeroCopyMin = 64 << 10  // below it a copy is cheaper than two more blocks
+	defaultThroughMin  = 256 << 10 // smaller ones gain less than a durable write of their own costs
 
 	minJournalFile = 128 << 10
 )
@@ -54,6 +56,7 @@ func (o *Options) defaults() {
 	if o.ZeroCopyMin == 0 {
 		o.ZeroCopyMin = defaultZeroCopyMin
 	}
+	o.ThroughMin = max(cmp.Or(o.ThroughMin, defaultThroughMin), journal.ThroughLeast)
 	o.JournalFile = max(floor(o.JournalFile), minJournalFile)
 	o.JournalMax = max(floor(o.JournalMax), 3*o.JournalFile)
 	if o.Log == nil {

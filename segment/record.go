@@ -64,6 +64,9 @@ func (w *snapshot) segRecord(g *seg) manifest.Segment {
 		g.inCheckpoint = w.number
 	}
 	onDisk := g.onDisk || g.sealed() || g.size >= block || w.final
+	if onDisk && !g.sealed() && g.activeIn == 0 {
+		g.activeIn = w.number
+	}
 	if onDisk && w.final {
 		g.side.EnterTime()
 	}

@@ -1,10 +1,12 @@
 package segment
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"syscall"
 
+	"millrace/internal/arena"
 	"millrace/internal/mutant"
 	"millrace/internal/vfs"
 	"millrace/protocol/batch"
@@ -74,7 +76,7 @@ func (r *replayer) apply(c *journal.Commit, h *journal.Entry, payload []byte) er
 		return nil // the log's record has it, or it was cut away
 	}
 	switch h.Kind {
-	case journal.Append:
+	case journal.Append, journal.Through:
 		if rule, err := r.append(l, h, payload); err != nil {
 			return err
 		} else if rule != "" {
@@ -96,18 +98,36 @@ func (r *replayer) apply(c *journal.Commit, h *journal.Entry, payload []byte) er
 	return nil
 }
 
-func (r *replayer) append(l *Log, h *journal.Entry, payload []byte) (rule string, err error) {
-	v, rest, err := batch.Next(payload)
+// batchOf is the batch of an entry, or its header and the rest if it was written through.
+func batchOf(h *journal.Entry, payload []byte) (v batch.View, rest []byte, rule string) {
+	var ok bool
+	if h.Kind == journal.Through {
+		v, rest, ok = h.SplitThrough(payload)
+		ok = ok && !v.IsControl()
+	} else {
+		var err error
+		v, rest, err = batch.Next(payload)
+		ok = err == nil && len(rest) == 0
+	}
 	switch {
-	case err != nil || len(rest) != 0:
-		return "length", nil
+	case !ok:
+		rule = "length"
 	case v.BaseOffset() != h.Offset || v.LeaderEpoch() != h.Epoch:
-		return "base offset or epoch", nil
+		rule = "base offset or epoch"
 	case v.LastOffsetDelta() < 0:
-		return "last offset", nil
-	case !v.CheckCRC():
-		return "batch crc", nil
-	case h.Offset != l.marks.End && (!h.Gap || h.Offset < l.marks.End):
+		rule = "last offset"
+	case h.Kind == journal.Append && !v.CheckCRC():
+		rule = "batch crc"
+	}
+	return v, rest, rule
+}
+
+func (r *replayer) append(l *Log, h *journal.Entry, payload []byte) (rule string, err error) {
+	v, rest, rule := batchOf(h, payload)
+	if rule != "" {
+		return rule, nil
+	}
+	if h.Offset != l.marks.End && (!h.Gap || h.Offset < l.marks.End) {
 		return fmt.Sprintf("%d was expected", l.marks.End), nil
 	}
 	g := l.active()
@@ -123,12 +143,29 @@ func (r *replayer) append(l *Log, h *journal.Entry, payload []byte) (rule string
 	if err := r.makeRoom(len(payload)); err != nil {
 		return "", err
 	}
+	if h.Kind == journal.Through {
+		return r.through(g, v, rest), nil
+	}
 	l.take(g, v, nil, r.now)
 	l.journal.Staged = l.tail.end
 	if l.flushable(eagerFlush) {
 		l.goalAbs = max(l.goalAbs, l.tail.last().abs)
 	}
 	return "", nil
+}
+
+// through takes a batch that is in its segment, as all before it are (I11): the log's tail is only the rest of it.
+func (r *replayer) through(g *seg, header batch.View, rest []byte) (rule string) {
+	l := g.log
+	if c := l.oldest(); !g.onDisk || c != nil && c.seg != g {
+		return "written through to a segment that no checkpoint has"
+	}
+	r.s.dropTail(l)
+	l.extend(g, header, r.now)
+	l.tail.end += header.WholeSize() - int64(len(rest))
+	l.flushedAbs, l.goalAbs = l.tail.end, l.tail.end
+	g.written, g.alloc = floor(g.size), max(g.alloc, floor(g.size))
+	return l.restoreTail(rest)
 }
 
 // makeRoom writes tails out while recovering when the journals hold more than memory
@@ -182,8 +219,18 @@ func (s *Shard) settle() error {
 	}
 }
 
+// writeNow leaves alone what the file has already: an entry that is yet to come may rely on that, and a write may be
+// torn (I4).
 func writeNow(f vfs.File, io IO) (written int32) {
+	there, free := arena.Alone(io.Size())
+	defer free()
+	n, _ := f.ReadAt(there, io.Off) // what cannot be read is written
+	there = there[:n]
 	for _, mem := range io.Vec {
+		if bytes.HasPrefix(there[min(int(written), n):], mem) {
+			written += int32(len(mem))
+			continue
+		}
 		n, err := f.WriteAt(mem, io.Off+int64(written))
 		if err != nil {
 			return errorResult(err)

@@ -54,8 +54,8 @@ func newRig(t testing.TB, seed uint64) *rig {
 		o: Options{Dir: "/data", JournalFile: 128 << 10, JournalMax: 1 << 20,
 			CacheBytes: 1 << 20, Directory: [16]byte{1, 2, 3},
 			ZeroCopyMin: []int{0, 5000, 900}[seed%3], PageWindow: 16 << 10 << (seed % 4),
-			LapsFrom: []int{0, 0, 1}[seed/9%3],
-			Also:     [][]string{nil, {"/more"}, {"/more", "/third"}}[seed/3%3]},
+			LapsFrom: []int{0, 0, 1}[seed/9%3], ThroughMin: []int{0, 1}[seed%2],
+			Also: [][]string{nil, {"/more"}, {"/more", "/third"}}[seed/3%3]},
 	}
 }
 

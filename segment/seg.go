@@ -83,6 +83,7 @@ type segFile struct {
 	trimming     bool   // a job cuts it to size
 	removed      bool   // the job that deletes it was started
 	inCheckpoint uint64 // number of the first checkpoint that has the segment as sealed, 0: none
+	activeIn     uint64 // and of the first that has it as active, with a file
 }
 
 // filePin is a segment's open file. It is closed when nobody has used it for long

@@ -42,6 +42,7 @@ type Shard struct {
 	j          journal.Journal
 	mem        memory
 	fl         flusher
+	through    writeThrough
 	files      openFiles
 	checkpoint checkpointer
 	rd         reader
@@ -114,7 +115,9 @@ type Stats struct {
 func (s *Shard) Turn(now clock.Now, out *Effects) {
 	s.now = now
 	if s.err == nil {
+		s.noteStored()
 		s.commit(out)
+		s.writeThrough(out)
 		s.takeReleased()
 		s.makeJournal()
 		s.retentionTurn()
@@ -146,6 +149,8 @@ func (s *Shard) IODone(id uint32, res int32) {
 		}
 	case opFlush:
 		s.flushDone(o.write, res)
+	case opThroughSync:
+		s.throughSynced(o.seg, o.to, res)
 	case opRead:
 		s.rd.done(o.fill, res)
 	}
@@ -260,7 +265,7 @@ func (s *Shard) Results(now clock.Now) []Result { return s.rd.takeResults(now.Mo
 
 // writers says what the disk is at, besides reads.
 func (s *Shard) writers() readcache.Writers {
-	writing := s.j.Writing()
+	writing := s.j.Writing() || len(s.through.logs) > 0
 	if writing {
 		s.shared.wrote.Store(int64(s.now.Mono))
 	}

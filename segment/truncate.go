@@ -216,7 +216,7 @@ func (s *Shard) loadTruncated(c *truncation) {
 	s.retention.removed = append(s.retention.removed, c.above...)
 	m := l.marks
 	l.segs, l.tail, l.bytes = nil, tail{}, 0
-	l.flushedAbs, l.goalAbs, l.journal.Staged = 0, 0, 0
+	l.flushedAbs, l.goalAbs, l.journal.Staged, l.journal.Stored, l.through = 0, 0, 0, 0, logThrough{}
 	rule := s.restore(l, r)
 	invariant.Checkf(rule == "", "segment: %s-%d was cut with wrong %s", l.Topic, l.TP.Partition, rule)
 	l.marks.High = min(m.High, r.End)

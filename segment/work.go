@@ -16,6 +16,7 @@ const (
 	opCommit opKind = iota
 	opCommitSync
 	opFlush
+	opThroughSync
 	opRead
 )
 
@@ -25,6 +26,8 @@ type op struct {
 	n     int32
 	write *segWrite
 	fill  fill
+	seg   *seg
+	to    int64
 }
 
 // jobKind says whose completion a job is.

@@ -14,6 +14,7 @@ import (
 	"millrace/internal/oauth"
 	"millrace/raftmeta/configdef"
 	"millrace/segment"
+	"millrace/segment/journal"
 )
 
 // options are the settings, checked and typed.
@@ -119,6 +120,9 @@ func (s settings) journals(c *engine.Config) error {
 	}
 	c.JournalMaxBytes = journalMost(dir, c.JournalMaxBytes, least)
 	if err := number(s, setJournal, &c.JournalMaxBytes, least, math.MaxInt64); err != nil {
+		return err
+	}
+	if err := number(s, setThrough, &c.ThroughMin, journal.ThroughLeast, math.MaxInt32); err != nil {
 		return err
 	}
 	return number(s, setJournals, &c.Journals, 1, int64(c.Cores))

@@ -35,6 +35,7 @@ const (
 	setJournal    = "journal.max.bytes"        // all cores' journals
 	setJournalDir = "journal.dir"              // of the journal files, perhaps on another disk
 	setJournals   = "journal.count"            // cores that own partitions
+	setThrough    = "write.through.min.bytes"  // batches that may be written once
 	setMemory     = "memory.bytes"             // off-heap memory, all cores
 	setGroups     = "group.memory.bytes"       // what consumer groups may hold of the heap, all cores
 	setSeries     = admin.SeriesSetting        // metrics of each kind of which there may be any number
@@ -53,7 +54,7 @@ var own = map[string]bool{
 	setSuperUsers: true, setIfNoACL: true,
 	setAdmin: true, setInsecure: true, setPlaintext: true, setCluster: true, setCache: true, setCores: true,
 	setDurability: true, setIO: true, setJournal: true, setJournalDir: true, setJournals: true, setMemory: true,
-	setGroups: true, setSeries: true, setStall: true, setAudit: true,
+	setGroups: true, setSeries: true, setStall: true, setAudit: true, setThrough: true,
 	setTokens: true, setReaders: true, setAdmins: true, setHosts: true, setConsole: true, setRegistry: true,
 	setPeers: true, setPeerBind: true, setPeerSelf: true, setSecret: true,
 	setPeerProtocol: true, setAdminProtocol: true,

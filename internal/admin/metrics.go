@@ -219,6 +219,7 @@ func (e *emitter) core(c *status.Core, id string) {
 	count("segment_written_bytes_total", "Bytes written to partitions' files.", c.SegmentBytes)
 	count("commits_total", "Group commits.", c.Commits)
 	count("two_step_commits_total", "Group commits made durable by a sync of their own.", c.TwoSteps)
+	count("write_through_bytes_total", "Bytes that went to their segments and not to the journal.", c.ThroughBytes)
 	count("journal_written_bytes_total", "Bytes written to the journal, padding included.", c.JournalBytes)
 
 	waits := int64(0)

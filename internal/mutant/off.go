@@ -38,6 +38,12 @@ const (
 	// LateReplay: the checkpoint says that it covers what was committed while it was
 	// being taken.
 	LateReplay = false
+	// ThroughPlain: a batch that is written through counts as durable when it is written.
+	ThroughPlain = false
+	// ThroughUnsynced: so does what was written of its log before.
+	ThroughUnsynced = false
+	// ThroughUnnamed: it may go to a segment that no checkpoint has.
+	ThroughUnnamed = false
 	// LapRecycles: one lap gives journal files back as if it had all logs.
 	LapRecycles = false
 	// LapForgets: after one lap the manifest forgets the edits of all logs.

@@ -11,6 +11,7 @@ var (
 	WeakRemove, CleanUnsynced, TrustCold, ReplayUnsynced   bool
 	PastHole, StaleLap, TrustTail, ByName, ForgetProducers bool
 	HighFromEnd, LapRecycles, LapForgets                   bool
+	ThroughPlain, ThroughUnsynced, ThroughUnnamed          bool
 	TruncateEarly, TruncateForgets                         bool
 	DrainAlone, CommitEarly, ManifestEarly, FreeEarly      bool
 	StableIsHigh, EvictOpen, ForgetAborts                  bool
@@ -40,6 +41,7 @@ var All = []Mutant{
 	{"skip-rename-sync", &SkipRenameSync}, {"retry-checkpoint", &RetryCheckpoint},
 	{"late-replay", &LateReplay}, {"remove-early", &RemoveEarly}, {"past-hole", &PastHole},
 	{"lap-recycles", &LapRecycles}, {"lap-forgets", &LapForgets},
+	{"through-plain", &ThroughPlain}, {"through-unsynced", &ThroughUnsynced}, {"through-unnamed", &ThroughUnnamed},
 	{"stale-lap", &StaleLap}, {"trust-tail", &TrustTail}, {"by-name", &ByName},
 	{"forget-producers", &ForgetProducers}, {"high-from-end", &HighFromEnd}, {"drain-alone", &DrainAlone},
 	{"commit-early", &CommitEarly}, {"weak-remove", &WeakRemove}, {"clean-unsynced", &CleanUnsynced},

@@ -96,7 +96,7 @@ func (b *brokerRun) relax() {
 // crash ends a life. What was agreed stays; what was only proposed is not agreed.
 func (b *brokerRun) crash(power bool) {
 	b.settleDisk()
-	b.cleanings()
+	b.tallyShards()
 	b.cores = nil
 	b.w.Crash(power)
 	b.dropPools()
@@ -155,13 +155,14 @@ func (b *brokerRun) stop() {
 	}
 }
 
-// cleanings counts what the cleaners of this life have done.
-func (b *brokerRun) cleanings() {
+// tallyShards counts what the shards of this life have done.
+func (b *brokerRun) tallyShards() {
 	if b.broker == nil {
 		return
 	}
 	for _, s := range b.broker.Shards() {
 		b.w.Tally[Cleanings] += int(s.Stats().Cleaner.Runs)
+		b.w.Tally[Through] += int(s.Stats().Through >> 10)
 	}
 }
 

@@ -25,4 +25,5 @@ var Committed = []struct {
 	{"broker", 470, "the model's client changed to TV2 without a new epoch"},
 	{"broker", 767, "the model did not expect that a client which reads nothing for ten seconds is closed"},
 	{"security", 989, "the model took a fetch for lost whose last part lay in the queue of an idle core"},
+	{"storage", 887, "a checkpoint relied on a file whose error the sync of a write-through had taken"},
 }

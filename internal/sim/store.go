@@ -121,6 +121,7 @@ type store struct {
 	slow    *rand.Rand // chance of other replicas; nil: there are none
 	onWay   int        // logs between two shards
 	cuts    *rand.Rand // chance of truncations; nil: there are none
+	bulk    bool       // many batches are large enough to be written through
 }
 
 const dataDir = "/data"
@@ -128,7 +129,7 @@ const dataDir = "/data"
 func newStore(o Storage) *store {
 	w := New(o.Seed)
 	s := &store{o: o, w: w, rng: w.Rand(), deleted: map[protocol.TopicID]bool{}, moves: newMoves(o.Seed),
-		slow: newSlow(o.Seed), cuts: newCuts(o.Seed)}
+		slow: newSlow(o.Seed), cuts: newCuts(o.Seed), bulk: o.Seed%5 == 3}
 	s.fs = vfs.Faulty(w.Disk)
 	s.fs.Sleep = func(time.Duration) {}
 	if s.rng.IntN(4) == 0 {
@@ -223,7 +224,7 @@ func (s *store) options() segment.Options {
 		FS: s.fs, Dir: dataDir, Also: s.also, Directory: [16]byte{1, 2, 3}, Pools: s.pools,
 		Durability: s.durability, JournalDir: s.apart, JournalFile: s.journal, JournalMax: 8 * s.journal,
 		CacheBytes: s.memory / 4, OpenFiles: 4 + s.rng.IntN(60), ZeroCopyMin: 1 << (12 + s.rng.IntN(6)),
-		LapsFrom:   1 << s.rng.IntN(5),
+		LapsFrom: 1 << s.rng.IntN(5), ThroughMin: 8 << 10,
 		PageWindow: 1 << (12 + s.rng.IntN(8)), Log: slog.New(slog.DiscardHandler), Now: s.w.Now, Serial: true,
 	}
 }

@@ -144,9 +144,10 @@ func (s *store) checkCompacted(p *part, dir string, logs []string) {
 	s.missing(p, at, p.acked)
 }
 
-// cleanings counts what the cleaners of this life have done.
-func (s *store) cleanings() {
+// tallyShards counts what the shards of this life have done.
+func (s *store) tallyShards() {
 	for _, shard := range s.shards {
 		s.w.Tally[Cleanings] += int(shard.Stats().Cleaner.Runs)
+		s.w.Tally[Through] += int(shard.Stats().Through >> 10)
 	}
 }

@@ -10,7 +10,7 @@ import (
 // end ends a life without grace.
 func (s *store) end(power bool) {
 	s.settleDisk()
-	s.cleanings()
+	s.tallyShards()
 	s.w.Crash(power)
 	s.dropPools()
 	s.shards, s.cores = nil, nil
@@ -69,6 +69,9 @@ func (s *store) live() {
 // begins lets work be done again.
 func (s *store) begins() {
 	s.quiet, s.bytes, s.most = false, 0, 256<<10<<s.rng.IntN(5)
+	if s.bulk {
+		s.most *= 2
+	}
 	for _, c := range s.cores {
 		c.core.wake()
 	}

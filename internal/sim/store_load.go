@@ -140,6 +140,9 @@ func (s *store) newItem(p *part, cl *client, now clock.Now) *item {
 		case 1:
 			size = s.rng.IntN(9000)
 		}
+		if s.bulk && size%3 == 0 {
+			size = 4000 + size%200*30
+		}
 		value := make([]byte, size)
 		word := s.rng.Uint64()
 		for i := range value {

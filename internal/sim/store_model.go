@@ -91,7 +91,9 @@ func (s *store) newTopic() *topic {
 	binary.BigEndian.PutUint64(t.id[:], uint64(s.names))
 	binary.BigEndian.PutUint64(t.id[8:], s.rng.Uint64())
 	t.cfg = segment.DefaultConfig()
-	t.cfg.SegmentBytes = int64(8<<10) << s.rng.IntN(7)
+	if t.cfg.SegmentBytes = int64(8<<10) << s.rng.IntN(7); s.bulk {
+		t.cfg.SegmentBytes *= 8
+	}
 	t.cfg.IndexInterval = int64(256) << s.rng.IntN(5)
 	switch s.rng.IntN(6) {
 	case 0:

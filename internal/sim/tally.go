@@ -16,6 +16,7 @@ const (
 	// Work on storage.
 	Appends
 	Uncopied // of them: the log has taken their buffer
+	Through  // KiB that no journal got
 	Acks
 	Reads
 	ColdReads
@@ -125,7 +126,8 @@ const (
 
 var counterNames = [numCounters]string{
 	"events", "lives",
-	"batches appended", "of them, uncopied", "batches acknowledged", "reads", "cold reads", "searches by time",
+	"batches appended", "of them, uncopied", "KiB written through",
+	"batches acknowledged", "reads", "cold reads", "searches by time",
 	"duplicates told apart", "batches retried after a crash", "topics deleted", "logs read through",
 	"rounds of compaction", "records compacted away, as seen by reads",
 	"logs cut back", "of them, below what was acknowledged",
@@ -204,7 +206,7 @@ var Scenarios = []Scenario{
 		Run:  func(seed uint64) (Result, error) { return RunStorage(Storage{Seed: seed}) },
 		Must: []Counter{
 			Appends, Acks, Reads, ColdReads, Finds, Duplicates, Retried, Drops, Checked, Cleanings, Compacted, Moved,
-			Uncopied, Truncated, Unacked, PowerLosses, Kills, CleanStops, RecoveryCuts, RecoveryErrors,
+			Uncopied, Through, Truncated, Unacked, PowerLosses, Kills, CleanStops, RecoveryCuts, RecoveryErrors,
 			Short, Again, Slow, Hiccups, Torn, Sectors,
 			Entries, Lost, Weak, JournalErrors, SegmentErrors, IndexErrors, CheckpointErrors,
 			DirectoryErrors, ReadErrors, Full, FlipsRefused, FlipsDetected, FlipsHarmless, LiesRefused, Jumps,

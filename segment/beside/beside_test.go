@@ -223,6 +223,7 @@ func TestGolden(t *testing.T) {
 	} {
 		v := make(batch.View, b.size)
 		binary.BigEndian.PutUint64(v, uint64(b.first))
+		binary.BigEndian.PutUint32(v[8:], uint32(b.size-batch.LogOverhead))
 		binary.BigEndian.PutUint32(v[23:], uint32(b.last-b.first))
 		binary.BigEndian.PutUint64(v[35:], uint64(b.time))
 		f.Append(v, pos, 200)

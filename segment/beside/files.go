@@ -87,7 +87,8 @@ func (f *Files) Describe(r *manifest.Segment) {
 	}
 }
 
-// Append notes a stamped batch that the log gets at pos, its end. interval is index.interval.bytes.
+// Append notes a stamped batch that the log gets at pos, its end; its header is enough. interval is
+// index.interval.bytes.
 //
 //hot:noalloc
 func (f *Files) Append(v batch.View, pos, interval int64) {
@@ -107,7 +108,7 @@ func (f *Files) enter(v batch.View, pos, interval int64) {
 		f.EnterTime()
 		f.since = 0
 	}
-	f.since += int64(len(v))
+	f.since += v.WholeSize()
 }
 
 // EnterTime makes an entry of the greatest timestamp, unless there is one: as Kafka does when it
@@ -121,7 +122,7 @@ func (f *Files) EnterTime() {
 
 func (f *Files) sum(v batch.View, pos int64) {
 	if !f.unknown {
-		f.sums.Batch(v, pos+int64(len(v)), v.NextOffset())
+		f.sums.Batch(v, pos+v.WholeSize(), v.NextOffset())
 	}
 }
 

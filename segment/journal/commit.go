@@ -227,6 +227,9 @@ func (j *Journal) gatherFrom(from int) [][]byte {
 // syncs: an acknowledgement waits for the device's cache to be flushed.
 func (j *Journal) syncs() bool { return syncCommits && j.o.Durability == Fsync }
 
+// Dsync says that this disk has RWF_DSYNC, and is not much quicker without.
+func (j *Journal) Dsync() bool { return !j.sync.always }
+
 // Progress is how far the commit in flight has come.
 type Progress uint8
 
@@ -308,7 +311,7 @@ func (j *Journal) Finish() {
 	j.durable = max(j.durable, g.last)
 	clear(g.touched)
 	g.touched = g.touched[:0]
-	g.n, g.entries = 0, 0
+	g.n, g.placed, g.entries = 0, 0, 0
 	g.release(j.o.Pool)
 	j.spare, j.flying, j.flyingIn, j.ended = g, nil, nil, true
 	j.fill()

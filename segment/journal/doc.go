@@ -6,7 +6,8 @@
 // start.
 //
 // Data in: entries, with their payloads; what a log still holds in memory is not copied twice
-// (Memory). Data out: writes, and when they are done the logs that they carried (Touch). A start
+// (Memory), and what it writes through to its segment is left out (AppendThrough). Data out: writes, and
+// when they are done the logs that they carried (Touch). A start
 // scans the files (Scan), orders the commits that it needs (Chains) and reads their entries
 // (Replay). Formats: docs/FORMATS.md.
 //

@@ -39,11 +39,17 @@ const (
 	Drop   Kind = 4 // the topic is deleted
 	Begin  Kind = 5 // offset: where a log begins that never had a record
 	High   Kind = 6 // offset: the high watermark of a log that has other replicas
+
+	// Through is an Append whose batch is in its segment, as is all before it. Payload: see SplitThrough.
+	Through Kind = 7
 )
 
 // String is the name that tools show.
 func (k Kind) String() string {
-	names := [...]string{Append: "append", Start: "start-offset", Drop: "drop", Begin: "begin", High: "high-watermark"}
+	names := [...]string{
+		Append: "append", Start: "start-offset", Drop: "drop", Begin: "begin", High: "high-watermark",
+		Through: "write-through",
+	}
 	if int(k) < len(names) && names[k] != "" {
 		return names[k]
 	}
@@ -298,7 +304,7 @@ func nextEntry(b, placed []byte) (e Entry, payload, rest, behind []byte, rule st
 		return e, nil, nil, nil, ruleLength
 	case le.Uint32(b[4:]) != entryCRC(b, first):
 		return e, nil, nil, nil, ruleCRC
-	case e.Kind < Append || e.Kind > High:
+	case e.Kind < Append || e.Kind > Through:
 		return e, nil, nil, nil, "unknown kind"
 	case b[1]&^flagsAll != 0:
 		return e, nil, nil, nil, "unknown flag"

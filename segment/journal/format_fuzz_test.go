@@ -94,6 +94,10 @@ func FuzzEntries(f *testing.F) {
 				len(rest)+len(payload)+entryHeaderSize != len(b) {
 				t.Fatalf("%+v: payload %d, rest %d of %d", h, len(payload), len(rest), len(b))
 			}
+			if v, last, ok := h.SplitThrough(payload); ok && (len(v)+len(last) != len(payload) || len(last) >= block ||
+				v.WholeSize() < int64(len(payload))) {
+				t.Fatalf("%+v: a header and %d bytes are of a batch of %d", h, len(last), v.WholeSize())
+			}
 			b, placed = rest, behind
 		}
 	})

@@ -54,6 +54,7 @@ type Stats struct {
 	TwoSteps    uint64           // of them: made durable by fdatasync afterwards
 	CommitBytes uint64           // of all, padding included
 	Copied      uint64           // payload bytes: larger ones are written from the logs' memory
+	Through     uint64           // bytes that no commit has, since their segments had them for good
 	CommitSize  status.Histogram // bytes of one journal write
 	CommitTime  status.Histogram // µs until it was durable
 }
@@ -112,6 +113,10 @@ type Log struct {
 	Memory Memory
 	Staged int64 // bytes below are in a commit, so that Memory is not asked for them
 
+	// For AppendThrough: bytes below Stored are durable in the log's files, and while it is Storing more will be.
+	Stored  int64
+	Storing bool
+
 	dropped bool
 	waiting int32  // entries that do not yet fit a commit
 	commit  uint64 // that has touched it last
@@ -161,6 +166,8 @@ type pending struct {
 	pos  int64 // of the payload
 	end  int64
 	done uint32 // payload bytes staged
+
+	through bool // see AppendThrough
 }
 
 // Staged is the last entry that there is: when it is durable, everything is.
@@ -198,7 +205,7 @@ func (j *Journal) Writing() bool { return j.flying != nil || j.gather.entries > 
 // Due says that Commit has something to do at once.
 func (j *Journal) Due() bool {
 	return j.resume || j.flying == nil && j.now >= j.begins() &&
-		(j.gather.entries > 0 || j.queue.Len() > 0 && j.Room() > 0)
+		(j.gather.entries > 0 || j.mayStage() && j.Room() > 0)
 }
 
 // Append stages one entry. Its payload is b, which lies at pos of the log's memory. end is for the
@@ -212,11 +219,15 @@ func (j *Journal) Append(l *Log, e *Entry, b []byte, pos, end int64) Seq {
 		j.whole(l, e.Seq, end, pos+int64(len(b)))
 		return e.Seq
 	}
-	j.backlog += int64(len(b))
-	l.waiting++
-	j.queue.Push(pending{log: l, e: *e, pos: pos, end: end})
-	j.fill()
+	j.enqueue(pending{log: l, e: *e, pos: pos, end: end})
 	return j.staged
+}
+
+func (j *Journal) enqueue(p pending) {
+	j.backlog += int64(p.e.Total)
+	p.log.waiting++
+	j.queue.Push(p)
+	j.fill()
 }
 
 // begin makes the gathering commit ready to take entries; false: no file has room.
@@ -280,7 +291,7 @@ func (j *Journal) whole(l *Log, seq Seq, end, pos int64) {
 // fill moves waiting entries into the gathering commit, in fragments where they are larger than
 // what is left of it.
 func (j *Journal) fill() {
-	for j.queue.Len() > 0 && j.begin() {
+	for j.mayStage() && j.begin() {
 		p, g := j.queue.Front(), j.gather
 		left := p.e.Total - p.done
 		room := g.room - g.n - entryHeaderSize
@@ -295,6 +306,10 @@ func (j *Journal) fill() {
 			g.last = p.e.Seq
 			j.pop(left)
 			continue
+		case p.through:
+			if !j.stageThrough(p) {
+				return
+			}
 		case p.e.Kind == Append && p.done == 0 && int(left) >= j.o.ZeroCopyMin && g.place(p.log.Memory, &p.e, p.pos):
 		case p.e.Kind == Append && p.done == 0 && int(left) >= j.o.ZeroCopyMin && g.entries > 0 &&
 			int(left) <= len(g.mem)/2:

@@ -125,6 +125,7 @@ func (m *nemesis) build(round int) error {
 		"durability": m.durability, "memory.bytes": fmt.Sprint(128 << 20), "journal.max.bytes": fmt.Sprint(64 << 20),
 		"min.insync.replicas": "2", "replica.lag.time.max.ms": "3000", "leader.imbalance.check.interval.seconds": "2",
 		"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3",
+		"write.through.min.bytes":          "8192",
 		"group.initial.rebalance.delay.ms": "0", "group.consumer.min.heartbeat.interval.ms": "500",
 		"group.consumer.heartbeat.interval.ms": "500",
 		"replica.selector.class":               "org.apache.kafka.common.replica.RackAwareReplicaSelector",

@@ -11,9 +11,10 @@ import (
 	"millrace/test/traffic"
 )
 
-// smallest are settings that make journals wrap and segments roll often.
+// smallest are settings that make journals wrap and segments roll often, and have many batches written through.
 var smallest = []string{
 	"journal.max.bytes=67108864", "group.initial.rebalance.delay.ms=0", "log.cleaner.backoff.ms=100",
+	"write.through.min.bytes=8192",
 }
 
 // compactTopic is cleaned all the time: its segments are small, and so is what they owe.

@@ -167,6 +167,7 @@ type Core struct {
 	JournalBytes   uint64    // written to the journal, padding included
 	Commits        uint64    // group commits
 	TwoSteps       uint64    // of them: a write and then fdatasync, not one write with RWF_DSYNC
+	ThroughBytes   uint64    // written through to segments, and so in no commit
 	CommitSize     Histogram // bytes of one group commit
 	CommitLatency  Histogram // microseconds of one group commit
 	JournalBacklog int64     // now: bytes not yet checkpointed
