@@ -105,6 +105,7 @@ type reading struct {
 	need        int64            // position up to which it waits for bytes
 	pins        []*readcache.Buf // that must stay meanwhile
 	turns       int              // that it has gone on for although it had found something
+	lacked      int64            // the position that it last waited for although it had
 	find        *finding
 	next        *reading
 }
@@ -392,8 +393,12 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 	invariant.Check(h.missing < rd.scanner.tail) // I6
 	x := rd.of(g)
 	buf := x.cold.At(h.missing)
-	if buf == nil && first >= 0 {
-		return rd.readFound(r, first, p, next)
+	if first >= 0 {
+		// Who has come no further may never: in long turns one window has to be looked at again after the other.
+		if buf == nil || h.missing <= r.lacked {
+			return rd.readFound(r, first, p, next)
+		}
+		r.lacked = h.missing
 	}
 	// What the reading has stays while it gets more: also the batch's header, where the piece that is to be
 	// checked begins before it. Else two buffers can take each other's place for ever.

@@ -26,4 +26,5 @@ var Committed = []struct {
 	{"broker", 767, "the model did not expect that a client which reads nothing for ten seconds is closed"},
 	{"security", 989, "the model took a fetch for lost whose last part lay in the queue of an idle core"},
 	{"storage", 887, "a checkpoint relied on a file whose error the sync of a write-through had taken"},
+	{"storage", 939, "in long turns a reader looked at the windows of its answer one after the other, for ever"},
 }
