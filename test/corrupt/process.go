@@ -16,7 +16,8 @@ const startWithin = 30 * time.Second
 // start runs a broker on a data directory.
 func start(bin, dir string, cores int, set string) (*process.Broker, error) {
 	return process.Serve(context.Background(), bin, dir, "", startWithin, "--admin", "none",
-		"--cores", fmt.Sprint(cores), "--set", "memory.bytes=268435456", "--set", set)
+		"--cores", fmt.Sprint(cores), "--set", "memory.bytes=268435456", "--set", "write.through.min.bytes=8192",
+		"--set", set)
 }
 
 var crash = regexp.MustCompile(`(?m)^(panic:|fatal error:|goroutine \d+ \[|SIGSEGV|SIGBUS|unexpected fault)`)
