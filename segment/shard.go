@@ -212,11 +212,11 @@ func (s *Shard) Durable() Seq { return s.j.Durable() }
 // Staged is the last entry that there is: when it is durable, everything is.
 func (s *Shard) Staged() Seq { return s.j.Staged() }
 
-// Commits counts the group commits that were begun.
-func (s *Shard) Commits() uint64 { return s.j.Last().Sequence }
+// Commits counts the writes that were begun to make appends durable: group commits, and those of write-through.
+func (s *Shard) Commits() uint64 { return s.j.Last().Sequence + s.through.writes }
 
-// Committing says whether the disk has one of them.
-func (s *Shard) Committing() bool { return s.j.Last().Flying }
+// Committing says whether acknowledgements wait for the disk.
+func (s *Shard) Committing() bool { return s.j.Last().Flying || len(s.through.logs) > 0 }
 
 // Advanced are the logs whose Durable moved since the last call; valid until the next.
 func (s *Shard) Advanced() []*Log {

@@ -27,8 +27,9 @@ const (
 
 // writeThrough is a shard's part in that.
 type writeThrough struct {
-	logs  []*Log // that the journal waits for; the flusher leaves them alone
-	until clock.Instant
+	logs   []*Log // that the journal waits for; the flusher leaves them alone
+	until  clock.Instant
+	writes uint64 // that were begun
 }
 
 // logThrough is a log's. Positions are those of its tail.
@@ -140,6 +141,7 @@ func (s *Shard) writeThrough(out *Effects) {
 			s.prepare(g, ceil(end), false)
 		} else {
 			s.shared.written.Add(uint64(end - live[0].pos - int64(live[0].flushed)))
+			s.through.writes++
 			s.flushChunks(live[:n], end, true, out)
 		}
 	}

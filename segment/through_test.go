@@ -161,6 +161,22 @@ func TestWriteThroughFallsBack(t *testing.T) {
 	}
 }
 
+// Followers get records when the leader begins to write them, and a broker whose disk hangs gives its lease up.
+func TestWriteThroughCountsAsACommit(t *testing.T) {
+	r := newThroughRig(t, nil)
+	r.warm()
+	s := r.shards[0]
+	begun := s.Commits()
+	r.put(1, throughSize)
+	if r.turn(); s.j.Last().Flying || s.Commits() == begun || !s.Committing() {
+		t.Errorf("the journal writes: %v; begun: %d; committing: %v", s.j.Last().Flying, s.Commits()-begun, s.Committing())
+	}
+	if r.acked(); s.Committing() {
+		t.Error("it is still committing")
+	}
+	r.stop()
+}
+
 // Of two who sync a file at the same time only one may hear of an error.
 func TestCheckpointAndWriteThroughTakeTurns(t *testing.T) {
 	r := newThroughRig(t, nil)
