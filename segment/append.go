@@ -42,7 +42,7 @@ func (s *Shard) append(l *Log, v batch.View, in *arena.Buf, now int64) Seq {
 		Kind: journal.Append, TP: l.TP, Epoch: v.LeaderEpoch(), Offset: v.BaseOffset(),
 		Gap: v.BaseOffset() > l.marks.End, Segment: g.base, Pos: uint32(g.size), Version: uint16(l.version),
 	}
-	abs, through := l.tail.end, s.goesThrough(g, len(v))
+	abs, through := l.tail.end, s.goesThrough(g, v)
 	l.take(g, v, in, now)
 	if through {
 		s.awaitThrough(g)

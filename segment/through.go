@@ -7,6 +7,7 @@ import (
 
 	"millrace/internal/clock"
 	"millrace/internal/mutant"
+	"millrace/protocol/batch"
 	"millrace/segment/partdir"
 )
 
@@ -41,9 +42,11 @@ type logThrough struct {
 }
 
 // goesThrough says whether a batch that comes to the end of a segment is written through.
-func (s *Shard) goesThrough(g *seg, size int) bool {
+func (s *Shard) goesThrough(g *seg, v batch.View) bool {
 	// A journal on a disk of its own takes nothing from the segments. Without fsync an entry could outlive its blocks.
-	if size < s.o.ThroughMin || s.o.JournalDir != "" || s.o.Durability != Fsync || s.throughPauses() {
+	// Of a marker a start needs more than the header.
+	if len(v) < s.o.ThroughMin || s.o.JournalDir != "" || s.o.Durability != Fsync || v.IsControl() ||
+		s.throughPauses() {
 		return false
 	}
 	if s.j.Waiting() >= throughQueue*int64(s.o.ThroughMin) {
