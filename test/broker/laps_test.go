@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"context"
 	"math/rand/v2"
 	"path/filepath"
 	"testing"
@@ -49,14 +50,21 @@ func TestKillBetweenLaps(t *testing.T) {
 		sent += partitions
 		sendLarge()
 	}
+	killAndRead(ctx, t, p, args, "laps", sent, func(size int) bool { return size >= small })
+}
+
+// killAndRead kills a broker, starts it again and reads so many records of a topic: each is noise, of a size that fits.
+// The files are verified after the kill, and after a clean stop.
+func killAndRead(ctx context.Context, t *testing.T, p *Process, args []string, topic string, sent int, fits func(size int) bool) {
+	t.Helper()
 	p.Kill()
 	verified(t, p.Dir)
 	p = Start(t, p.Dir, args...)
-	for r := reader(t, p, "laps"); sent > 0; {
+	for r := reader(t, p, topic); sent > 0; {
 		f := r.PollFetches(ctx)
 		must(t, f.Err())
 		for _, got := range f.Records() {
-			if n := len(got.Value); n < small || !bytes.Equal(got.Value, noise(got.Partition, got.Offset, n)) {
+			if n := len(got.Value); !fits(n) || !bytes.Equal(got.Value, noise(got.Partition, got.Offset, n)) {
 				t.Fatalf("partition %d has something else at %d", got.Partition, got.Offset)
 			}
 			sent--

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"bytes"
 	"testing"
 	"time"
 
@@ -26,19 +25,6 @@ func TestKillAfterWriteThrough(t *testing.T) {
 			}
 			must(t, c.ProduceSync(ctx, all...).FirstErr())
 		}
-		p.Kill()
-		verified(t, p.Dir)
-		p = Start(t, p.Dir, args...)
-		for r := reader(t, p, "large"); sent > 0; {
-			f := r.PollFetches(ctx)
-			must(t, f.Err())
-			for _, got := range f.Records() {
-				if sent--; !bytes.Equal(got.Value, noise(got.Partition, got.Offset, size)) {
-					t.Fatalf("partition %d has something else at %d", got.Partition, got.Offset)
-				}
-			}
-		}
-		p.Stop(t)
-		verified(t, p.Dir)
+		killAndRead(ctx, t, p, args, "large", sent, func(n int) bool { return n == size })
 	})
 }
