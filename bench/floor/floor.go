@@ -94,7 +94,7 @@ func prewritten(name string) (vfs.File, error) {
 func hugeMemory() []byte {
 	mem, _ := arena.Alone(commitBytes)
 	clear(mem)
-	_ = unix.Madvise(mem, unix.MADV_COLLAPSE)
+	arena.Collapse([][]byte{mem})
 	return mem[:0]
 }
 
