@@ -103,12 +103,13 @@ func (s *Shard) checkpointDue() bool {
 		return false
 	case s.draining && s.quiet():
 		return !s.drained && !s.checkpoint.final
-	case s.checkpoint.first:
+	case s.checkpoint.first, s.checkpoint.owed > 0:
 		return true
 	case s.inLaps():
 		return s.lapDue()
 	}
-	return s.j.Short()
+	// The whole one that laps follow is best made while little waits: later the journal would be full before its end.
+	return s.lapsPay() || s.j.Short()
 }
 
 func (s *Shard) beginCheckpoint() {
@@ -120,8 +121,9 @@ func (s *Shard) beginCheckpoint() {
 	w.walk()
 	w.final, w.committed = s.draining && s.quiet(), s.j.Committed()
 	if w.lap = w.lap%manifest.Laps + 1; !s.inLaps() || w.first || w.final {
-		w.lap = manifest.Whole
+		w.lap, w.owed = manifest.Whole, 0
 	} else {
+		w.owed -= min(w.owed, 1)
 		total, _ := s.j.Size()
 		w.room = min(max(w.room-total/keptBack, 0), total/lapPart)
 	}

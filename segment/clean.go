@@ -131,8 +131,8 @@ func (s *Shard) choose() {
 	best, state, behind := c.best, c.state, c.behind
 	c.seen, c.stats.MaxRatio = c.logs, c.ratio
 	c.best, c.ratio, c.logs, c.behind = nil, 0, 0, false
-	if behind && !s.checkpoint.first && s.now.Mono >= c.asked {
-		s.checkpoint.first = true // nothing else may ask for a checkpoint for a long time
+	if behind && s.now.Mono >= c.asked {
+		s.wantCheckpoint() // nothing else may ask for one for a long time
 		c.asked = s.now.Mono.Add(max(c.backoff(), time.Second))
 	}
 	if best != nil && !best.dropped && best != s.move.log && !best.cutting && c.now == nil && !c.cfg.Disabled &&

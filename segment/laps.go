@@ -15,6 +15,7 @@ type laps struct {
 	committed uint64                // bytes of commits when that began
 	last      [manifest.Laps]lapEnd // the newest durable one that has the logs of each
 	files     bool                  // there are some of laps
+	owed      uint8                 // laps that are wanted though the journal has room
 }
 
 type lapEnd struct{ number, replay uint64 }
@@ -28,6 +29,16 @@ func (s *Shard) lapsPay() bool { return s.stats.Logs >= s.o.LapsFrom }
 
 // inLaps says that the next one that the journal asks for does. The first of an opening is whole.
 func (s *Shard) inLaps() bool { return s.lapsPay() && s.checkpoint.done }
+
+// wantCheckpoint asks for one of every log. Among laps that is a round of them: they leave the journal so little room
+// that producers would wait for most of a whole one.
+func (s *Shard) wantCheckpoint() {
+	if s.inLaps() {
+		s.checkpoint.owed = manifest.Laps
+	} else {
+		s.checkpoint.first = true
+	}
+}
 
 // lapDue is journal.Short for laps.
 func (s *Shard) lapDue() bool {

@@ -135,3 +135,49 @@ func TestLostLapRefuses(t *testing.T) {
 	r.check()
 	r.stop()
 }
+
+// A whole checkpoint of thousands of logs that hold half a journal ends after the journal is full.
+func TestLapsFollowACleanStartAtOnce(t *testing.T) {
+	r := newLapRig(t)
+	r.until(firstCheckpoint + 4)
+	r.stop()
+	r.open()
+	r.settle()
+	s := r.shards[0]
+	if n := s.Stats().Checkpoints; n != 1 || s.Stats().Flushed != 0 {
+		t.Errorf("%d checkpoints before the first append, which wrote %d bytes", n, s.Stats().Flushed)
+	}
+	r.write(func(w *checkpointer) bool { return w.state != checkpointIdle })
+	if s.checkpoint.lap == manifest.Whole {
+		t.Error("the first checkpoint beside producers is a whole one")
+	}
+	r.check()
+	r.stop()
+}
+
+func TestCleanerAsksForLaps(t *testing.T) {
+	w := &cleanWorld{rig: newRig(t, 3), logs: map[protocol.TopicPartition]*cleanModel{}}
+	w.o.LapsFrom, w.o.JournalFile, w.o.JournalMax = 1, 8<<20, 64<<20 // the journal asks for none
+	w.topic(1, 1, cleanConfig(20_000))
+	w.keys, w.logs[lapTP(0)] = append(w.keys, lapTP(0)), &cleanModel{}
+	w.open()
+	w.settle()
+	for w.logs[lapTP(0)].end() < 1000 {
+		w.act()
+		w.turn()
+		w.perform(len(w.waiting))
+	}
+	w.eager()
+	s := w.shards[0]
+	for turns := 0; s.Stats().Cleaner.Runs == 0; turns++ {
+		w.now.Mono += 49e6
+		w.turn()
+		if c := &s.checkpoint; turns == 1000 || c.state != checkpointIdle && c.lap == manifest.Whole {
+			t.Fatalf("after %d turns nothing is cleaned; checkpoint %d is of lap %d", turns, c.number, c.lap)
+		}
+		w.perform(len(w.waiting))
+	}
+	w.settle() // the laps end
+	w.check(nil)
+	w.stop()
+}

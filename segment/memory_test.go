@@ -105,7 +105,8 @@ func TestTailsOfThousandsOfBusyLogs(t *testing.T) {
 	for total := int64(0); total < r.o.JournalMax*15/16; total, _ = s.j.Size() {
 		write()
 	}
-	s.checkpoint.state = checkpointIdle
+	// All logs get the same bytes, so their last chunks fill together: after other numbers of laps 1 to 8 KB are empty.
+	s.checkpoint.state, s.checkpoint.first = checkpointIdle, true
 	for end := s.checkpoint.number + 2*manifest.Laps; s.checkpoint.number < end; {
 		write()
 	}
