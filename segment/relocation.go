@@ -261,8 +261,9 @@ func (s *Shard) relocationWritten(res relocationResult) {
 	s.rm.Add(res.remains...)
 	switch c := &r.copy; {
 	case res.switched && l.dropped: // its files were looked for in the old place
-		s.job(jobRemove, nil, func() any {
-			return removal.Partition(c.Files, c.Owners, c.To, c.Of.Topic.String(), removal.Budget{})
+		gone := []removal.Directory{{Path: c.To, Topic: c.Of.Topic.String()}}
+		s.startRemoval(nil, func() removal.Left {
+			return removal.Partitions(c.Files, c.Owners, gone, removal.Budget{})
 		})
 	case res.switched:
 		s.shared.countLogDir(l.root, -1)

@@ -8,6 +8,7 @@ import (
 
 	"millrace/internal/vfs"
 	"millrace/protocol"
+	"millrace/segment/manifest"
 	"millrace/segment/partdir"
 	"millrace/segment/removal"
 )
@@ -102,5 +103,44 @@ func TestRetentionInSteps(t *testing.T) {
 			t.Fatalf("seed %d: bytes differ", seed)
 		}
 		r.stop()
+	}
+}
+
+// The helpers are few, and so are the processors: the files of hundreds of logs go one job after the other.
+func TestRemovalsOfManyLogsTakeTurns(t *testing.T) {
+	for name, end := range map[string]func(s *Shard, l *Log){
+		"retention": func(s *Shard, l *Log) { l.closeSegment(); s.SetStart(l, l.Marks().End) },
+		"drop":      (*Shard).Drop,
+	} {
+		r := newLapRig(t)
+		r.until(firstCheckpoint + 2*manifest.Laps)
+		s, jobs := r.shards[0], 0
+		var files []string
+		for i := range lapLogs {
+			files = append(files, r.log(lapTP(i)).active().path(partdir.Log))
+			end(s, r.log(lapTP(i)))
+			r.turn()
+		}
+		for ; len(r.waiting) > 0; r.turn() {
+			running := 0
+			for job := range s.jobs.All {
+				if job.kind == jobRemove {
+					running++
+				}
+			}
+			if jobs += running; running > 1 {
+				t.Fatalf("%s: %d jobs at once", name, running)
+			}
+			r.perform(len(r.waiting))
+		}
+		if least := lapLogs / renamedAtOnce; jobs < least || jobs > 2*least {
+			t.Errorf("%s: %d jobs for %d logs", name, jobs, lapLogs)
+		}
+		r.stop()
+		for _, file := range files {
+			if _, err := r.fs.Stat(file); err == nil {
+				t.Fatalf("%s: %s is left", name, file)
+			}
+		}
 	}
 }

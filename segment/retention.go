@@ -24,6 +24,7 @@ type retention struct {
 	starts  []*Log // with a new start that is not yet durable
 	drops   []*Log // dropped, their directories not yet removed
 
+	renaming    int   // jobs that have some of removed or drops
 	forgetAfter int64 // producer.id.expiration.ms
 }
 
@@ -32,6 +33,9 @@ const (
 	// log.retention.check.interval.ms would; segments of idle logs roll with it.
 	retentionEvery = 10 * time.Second
 	retentionLogs  = 64 // looked at per turn
+	// renamedAtOnce bounds the segments, or directories, of a job that takes their names. The next waits for its end:
+	// those of thousands of logs at once would take all helpers, and all processors.
+	renamedAtOnce = 64
 	// forgetAfter is producer.id.expiration.ms until somebody says otherwise.
 	forgetAfter = 24 * 3600 * 1000
 )
@@ -76,8 +80,9 @@ func (s *Shard) retentionTurn() {
 		k.due = s.now.Mono.Add(retentionEvery)
 	}
 	k.next = min(k.due, s.roundWake())
-	if len(k.removed)+len(k.drops) > 0 && s.checkpoint.state != checkpointWriting {
-		s.startRemovals()
+	if len(k.removed)+len(k.drops) > 0 && k.renaming == 0 && s.checkpoint.state != checkpointWriting {
+		s.removeSegments()
+		s.removeLogs()
 	}
 	s.removeTurn()
 }
@@ -232,62 +237,74 @@ func (s *Shard) letGo(c *chunk) {
 	c.orphan = true
 }
 
-// startRemovals starts the jobs that delete files nobody uses any more.
-func (s *Shard) startRemovals() {
+// removeSegments starts the job for the next segments whose files nobody uses any more.
+func (s *Shard) removeSegments() {
 	k := &s.retention
 	var gone []partdir.Segment
 	var segs []*seg
-	kept := k.removed[:0]
-	for _, g := range k.removed {
-		if g.fd.pins > 0 || g.preparing || g.loading || g.log.dropped {
-			if !g.log.dropped {
-				kept = append(kept, g)
-			}
-			continue
+	k.removed = slices.DeleteFunc(k.removed, func(g *seg) bool {
+		switch {
+		case len(segs) >= renamedAtOnce && !s.frozen(g.log): // else clients wait for it
+			return false
+		case g.log.dropped: // they go with its directory
+			return true
+		case g.fd.pins > 0 || g.preparing || g.loading:
+			return false
 		}
 		s.files.close(g)
-		g.removed = true
-		if !g.onDisk {
+		if g.removed = true; g.onDisk {
+			segs, gone = append(segs, g), append(gone, g.place())
+		} else {
 			s.nameless(g)
-			continue
 		}
-		segs = append(segs, g)
-		gone = append(gone, g.place())
+		return true
+	})
+	if len(gone) == 0 {
+		return
 	}
-	owners, files := &s.shared.owners, s.o.FS
-	if len(gone) > 0 {
-		journals := s.o.journalDir()
-		weak := s.o.Durability == Write // what moved the start is not durable yet
-		budget := s.rm.Budget(s.now.Mono)
-		s.job(jobRemove, segs, func() any {
-			if weak && !mutant.WeakRemove {
-				if err := files.SyncFS(journals); err != nil {
-					return removal.Left{Err: err}
-				}
+	owners, files, journals := &s.shared.owners, s.o.FS, s.o.journalDir()
+	weak := s.o.Durability == Write // what moved the start is not durable yet
+	budget := s.rm.Budget(s.now.Mono)
+	s.startRemoval(segs, func() removal.Left {
+		if weak && !mutant.WeakRemove {
+			if err := files.SyncFS(journals); err != nil {
+				return removal.Left{Err: err}
 			}
-			return removal.Segments(files, owners, gone, budget)
-		})
-	}
-	clear(k.removed[len(kept):])
-	k.removed = kept
-	drops := k.drops[:0]
-	for _, l := range k.drops {
-		if l.busy() {
-			drops = append(drops, l)
-			continue
+		}
+		return removal.Segments(files, owners, gone, budget)
+	})
+}
+
+// removeLogs starts the job for the directories of the next dropped logs that nobody uses any more.
+func (s *Shard) removeLogs() {
+	k := &s.retention
+	var gone []removal.Directory
+	k.drops = slices.DeleteFunc(k.drops, func(l *Log) bool {
+		if len(gone) == renamedAtOnce || l.busy() {
+			return false
 		}
 		for _, g := range l.segs {
 			s.files.close(g)
 		}
-		dir, id, budget := l.dir(), l.TP.Topic.String(), s.rm.Budget(s.now.Mono)
-		s.job(jobRemove, nil, func() any { return removal.Partition(files, owners, dir, id, budget) })
+		gone = append(gone, removal.Directory{Path: l.dir(), Topic: l.TP.Topic.String()})
+		return true
+	})
+	if len(gone) == 0 {
+		return
 	}
-	clear(k.drops[len(drops):])
-	k.drops = drops
+	owners, files, budget := &s.shared.owners, s.o.FS, s.rm.Budget(s.now.Mono)
+	s.startRemoval(nil, func() removal.Left { return removal.Partitions(files, owners, gone, budget) })
 }
 
-// removed takes the answer of a job that renamed what is to go, and began with it.
+// startRemoval starts a job that renames what is to go, and begins with it.
+func (s *Shard) startRemoval(segs []*seg, run func() removal.Left) {
+	s.retention.renaming++
+	s.job(jobRemove, segs, func() any { return run() })
+}
+
+// removed takes its answer.
 func (s *Shard) removed(segs []*seg, l removal.Left) {
+	s.retention.renaming--
 	for _, g := range segs {
 		s.nameless(g)
 	}

@@ -178,8 +178,7 @@ func (s *Shard) JobDone(id uint32, v any) {
 	case jobAborts:
 		s.rd.abortsFound(job.arg.(*abortSearch), v.(abortsRead))
 	case jobRemove:
-		segs, _ := job.arg.([]*seg)
-		s.removed(segs, v.(removal.Left))
+		s.removed(job.arg.([]*seg), v.(removal.Left))
 	case jobStep:
 		left := v.(removal.Left)
 		s.rm.Stepped(s.now.Mono, left)

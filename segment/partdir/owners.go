@@ -221,7 +221,8 @@ func (o *Owners) takeDir(files vfs.FS, dir string, id protocol.TopicID) error {
 	return err
 }
 
-// MoveAway gives the directory of a deleted topic another name, if it is still that topic's.
+// MoveAway gives the directory of a deleted topic another name, if it is still that topic's. The caller makes that
+// durable.
 func (o *Owners) MoveAway(files vfs.FS, dir, id, gone string) error {
 	lock := o.lock(dir)
 	lock.Lock()
@@ -233,10 +234,7 @@ func (o *Owners) MoveAway(files vfs.FS, dir, id, gone string) error {
 	if err := files.RemoveAll(gone); err != nil {
 		return err
 	}
-	if err := files.Rename(dir, gone); err != nil {
-		return err
-	}
-	return files.SyncDir(filepath.Dir(dir))
+	return files.Rename(dir, gone)
 }
 
 // MoveIn gives a directory that was made elsewhere the name of its partition.

@@ -1,9 +1,11 @@
 package removal
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"millrace/internal/clock"
@@ -86,14 +88,35 @@ func Segments(files vfs.FS, owners *partdir.Owners, gone []partdir.Segment, b Bu
 	return some(files, paths, b)
 }
 
-// Partition removes a dropped topic's directory, if it is still that topic's:
-// one of the same name may have taken its place.
-func Partition(files vfs.FS, owners *partdir.Owners, dir, id string, b Budget) Left {
-	gone := partdir.DeletedPath(dir, id)
-	if err := owners.MoveAway(files, dir, id, gone); err != nil {
-		return Left{Err: err}
+// Directory is that of a dropped topic's partition.
+type Directory struct {
+	Path  string
+	Topic string // its id
+}
+
+// Partitions gives directories names that say that they go, durably, and begins to delete them. One stays whose place a
+// topic of the same name has taken.
+func Partitions(files vfs.FS, owners *partdir.Owners, gone []Directory, b Budget) Left {
+	var paths, parents []string
+	var failed error
+	for _, d := range gone {
+		path := partdir.DeletedPath(d.Path, d.Topic)
+		if err := owners.MoveAway(files, d.Path, d.Topic, path); err != nil {
+			failed = cmp.Or(failed, err)
+			continue
+		}
+		paths, parents = append(paths, path), append(parents, filepath.Dir(path))
 	}
-	return some(files, []string{gone}, b)
+	slices.Sort(parents)
+	for _, dir := range slices.Compact(parents) {
+		if err := files.SyncDir(dir); err != nil {
+			failed = cmp.Or(failed, err)
+			paths = slices.DeleteFunc(paths, func(path string) bool { return filepath.Dir(path) == dir })
+		}
+	}
+	l := some(files, paths, b)
+	l.Err = cmp.Or(failed, l.Err)
+	return l
 }
 
 // Budget is what a step may still delete.
