@@ -269,7 +269,7 @@ type checkpointTask struct {
 }
 
 // cuts has the task sync what was written since the last checkpoint, and cut what is whole to
-// size. It returns the segments that have no file yet.
+// size. It returns the segments that have no file yet, or are cut in another lap.
 func (s *Shard) cuts(t *checkpointTask) (kept []*seg) {
 	for _, g := range t.dirty {
 		g.dirty = false
@@ -285,9 +285,12 @@ func (s *Shard) cuts(t *checkpointTask) (kept []*seg) {
 			continue
 		}
 		c := durable.Cut{Segment: g.place(), Size: -1}
-		if g.sealed() && !g.finished() && g.written == g.size {
-			c.Size = g.size
-			g.trimming = true
+		switch {
+		case !g.sealed() || g.finished() || g.written < g.size:
+		case s.checkpoint.takes(g.log):
+			c.Size, g.trimming = g.size, true
+		default: // logs that were made together roll together: one lap would take seconds for all of them
+			g.dirty, kept = true, append(kept, g)
 		}
 		t.Cuts = append(t.Cuts, c)
 	}

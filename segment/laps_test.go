@@ -181,3 +181,28 @@ func TestCleanerAsksForLaps(t *testing.T) {
 	w.check(nil)
 	w.stop()
 }
+
+func TestLapCutsOnlyItsOwnSegments(t *testing.T) {
+	r := newLapRig(t)
+	r.until(firstCheckpoint + 2*manifest.Laps)
+	s := r.shards[0]
+	for _, l := range s.Logs() {
+		l.closeSegment()
+	}
+	r.settle()
+	var had [1 + manifest.Laps]bool
+	for range manifest.Laps {
+		s.checkpoint.owed = 1
+		r.settle()
+		had[s.checkpoint.lap] = true
+		for _, l := range s.Logs() {
+			if g, lap := l.segs[0], manifest.LapOf(l.TP); g.finished() != had[lap] {
+				t.Fatalf("after lap %d a segment of lap %d is cut: %t", s.checkpoint.lap, lap, g.finished())
+			}
+		}
+	}
+	r.crash(true)
+	r.open()
+	r.check()
+	r.stop()
+}
