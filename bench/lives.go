@@ -62,6 +62,7 @@ func (b *brokers) partitionLoads() []*record.Load {
 	spread.Length = 25 * time.Second // some ten times what the journals hold
 	return []*record.Load{
 		spread,
+		b.upkeepLoad(),
 		b.backlog("backlog", manyTitle, "5000"),
 		b.backlog("backlog-1000", "1 000 partitions, 1 MB an answer,", "500", "--fetch-bytes", "1MiB"),
 		alone(0, "many", manyTitle, manyHow, both, b.many, goal(record.Creation), most(record.Resident, 150e6),

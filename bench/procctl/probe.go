@@ -74,6 +74,21 @@ func (n *Node) DeleteTopic(ctx context.Context, name string) error {
 	return err
 }
 
+// SetTopicConfig changes one config of a topic.
+func (n *Node) SetTopicConfig(ctx context.Context, topic, name, value string) error {
+	adm, err := kadm.NewOptClient(kgo.SeedBrokers(n.Addr))
+	if err != nil {
+		return err
+	}
+	defer adm.Close()
+	answers, err := adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: name, Value: &value}}, topic)
+	if err != nil {
+		return err
+	}
+	_, err = answers.On(topic, func(a *kadm.AlterConfigsResponse) error { return a.Err })
+	return err
+}
+
 // Serves succeeds when a record was written to one partition with acks=1 and read again.
 func Serves(topic string, partition int32) Probe {
 	return func(ctx context.Context, addr string) error {

@@ -138,6 +138,11 @@ const (
 	OldCost       = "broker's CPU per GB of old data"
 	MemoryPerGB   = "memory used for the first time, per GB"
 
+	AfterStart      = "longest acknowledgement at full speed after a clean start"
+	BesideRoll      = "longest acknowledgement at full speed while all partitions roll"
+	BesideRetention = "p99 while retention empties all partitions of another topic"
+	BesideDeletion  = "p99 while another topic is deleted"
+
 	Transactions = "transactions"
 	TxnCost      = "broker's CPU per thousand transactions"
 	TxnP50       = "p50 of transactions, first message to commit"
@@ -212,6 +217,10 @@ var Figures = []Figure{
 	{ManyShare, Throughput, "", true, false, nil},
 	{SpreadShare, Throughput, "", true, false, nil},
 	{Beside, Latency, "", false, true, nil},
+	{AfterStart, Latency, "us", false, true, nil},
+	{BesideRoll, Latency, "us", false, true, nil},
+	{BesideRetention, Latency, "us", false, true, nil},
+	{BesideDeletion, Latency, "us", false, true, nil},
 	{OldBytes, Throughput, "byterate", true, false, nil},
 	{OldCost, Cost, "CPU-s", false, false, nil},
 	{MemoryPerGB, Footprint, "bytes", false, false, func(s *Sample) float64 {
