@@ -18,9 +18,8 @@ import (
 const (
 	// reapMax is how many completions one turn takes.
 	reapMax = 512
-	// yieldEach is how often a core steps aside by itself. Go's runtime interrupts whoever runs for
-	// 10 ms on end, and then looks after it thousands of times a second: docs/decisions/0023-wakes.md.
-	yieldEach = clock.Instant(9_000_000)
+	// yieldEach is how often a core steps aside by itself.
+	yieldEach = clock.Instant(sched.YieldEach)
 )
 
 // driver runs one core on one ring.

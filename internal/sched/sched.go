@@ -20,6 +20,10 @@ const (
 	long  = 50 * time.Millisecond
 )
 
+// YieldEach is how often a loop that keeps its thread had better call runtime.Gosched. Go's runtime interrupts whoever
+// runs for 10 ms on end, and then looks after it thousands of times a second: docs/decisions/0023-wakes.md.
+const YieldEach = 9 * time.Millisecond
+
 // Processor is the one for core i of a server that has so many. Servers of one host begin at different ones, by their
 // ports. −1: the process may use too few to leave one over, and the kernel had better choose.
 func Processor(i, cores, port int) int {

@@ -7,6 +7,7 @@ import (
 	"time"
 	"unsafe"
 
+	"millrace/internal/sched"
 	"millrace/loadgen/measure"
 
 	"golang.org/x/sys/unix"
@@ -113,7 +114,7 @@ func (t *thread) loop() {
 		t.timers.set(int32(who), t.run.m.Started())
 	}
 	defer t.written()
-	drain, checked := never, int64(0)
+	drain, checked, yielded := never, int64(0), int64(0)
 	for t.failure == nil {
 		now := t.run.m.Now()
 		t.turn(now)
@@ -135,6 +136,10 @@ func (t *thread) loop() {
 			}
 		}
 		t.send(now)
+		if now-yielded > int64(sched.YieldEach) {
+			yielded = now
+			runtime.Gosched()
+		}
 		t.wait(now)
 	}
 }
