@@ -16,10 +16,9 @@ import (
 // as that is worth it: the oldest are given up for new data, or beyond room.
 type memory struct {
 	pool    *arena.Pool
-	most    int64            // room is never larger
 	room    int64            // for chunks that are kept without need
 	grown   clock.Instant    // when room last grew
-	reuse   reuse.Distances  // what says how large it had better be
+	reuse   reuse.Distances  // what says how large it had better be, and may be
 	cache   *readcache.Cache // takes from the same pool
 	pressed bool             // there is less than was wanted: something has to be written out
 
@@ -212,7 +211,7 @@ func (m *memory) trimKept(now clock.Instant) {
 	if m.exist-m.count > manyChunks {
 		least /= 4
 	}
-	worth := min(max(m.reuse.Worth(now), least), m.most)
+	worth := min(max(m.reuse.Worth(now), least), m.reuse.Most)
 	grown := int64(min(now.Sub(m.grown), time.Second)) * keptGrowth / int64(time.Second)
 	m.room, m.grown = min(worth, max(m.room+grown, keptAlways)), now
 	for m.bytes > m.room && m.evictChunk() {

@@ -19,6 +19,7 @@ import (
 	"millrace/segment/partdir"
 	"millrace/segment/readcache"
 	"millrace/segment/recovery"
+	"millrace/segment/reuse"
 )
 
 // Defaults of Options.
@@ -268,7 +269,7 @@ func (op *opening) makeLogs(s *Shard) error {
 func (s *Shard) init(o *Options, core, cores int, epoch uint64, pool *arena.Pool) error {
 	s.o, s.core, s.cores, s.openEpoch, s.pool = *o, core, cores, epoch, pool
 	s.id = manifest.NewJournalID(epoch, core)
-	s.mem = memory{pool: pool, most: o.CacheBytes, cache: &s.rd.cache}
+	s.mem = memory{pool: pool, reuse: reuse.Distances{Most: o.CacheBytes}, cache: &s.rd.cache}
 	s.rd = reader{
 		work: &s.work, files: &s.files, pool: pool, reuse: &s.mem.reuse, fs: o.FS, owners: &s.shared.owners, log: s.log,
 		open: s.openToRead, window: o.PageWindow, cache: readcache.New(pool, s.mem.evict),

@@ -60,6 +60,9 @@ func (f *File) Given(from, to int64) {
 		p := &f.past[i]
 		p.read, p.awaited, p.early = true, false, false
 	}
+	if f.At(to) == nil { // a short file ends within a piece
+		f.past[to/pastPiece].awaited = false
+	}
 }
 
 // remember makes room for the past of pieces up to that one.

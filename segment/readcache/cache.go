@@ -119,7 +119,9 @@ func (c *Cache) most() int64 {
 }
 
 // Turn begins a turn of the core.
-func (c *Cache) Turn(now clock.Instant) { c.now = now }
+func (c *Cache) Turn(now clock.Instant) {
+	c.now, c.reuse.Most = now, c.pool.Budget()/share-c.bytes // distances count from when a buffer was given up
+}
 
 // Over says that the buffers take more than their share.
 func (c *Cache) Over() bool { return c.bytes > c.most() }

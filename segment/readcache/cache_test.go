@@ -128,3 +128,43 @@ func TestManyFilesAreReadOnce(t *testing.T) {
 		pool.Abandon()
 	}
 }
+
+// Passes over the same files make the cache grow if it can hold them, and else not: the oldest buffers go first, so
+// that none would last until the next pass.
+func TestGrowsOnlyWhereThatServes(t *testing.T) {
+	const most = 256 << 20
+	for name, k := range map[string]struct {
+		files  int
+		size   int64
+		served bool
+	}{
+		"small files":           {200, 500 << 10, true},
+		"too many small files":  {1000, 300 << 10, false},
+		"large files":           {4, 25 << 20, true},
+		"files that are larger": {4, 75<<20 + 300<<10, false},
+	} {
+		pool := arena.New(share * most)
+		c := New(pool, func() bool { return false })
+		files, read := make([]File, k.files), int64(0)
+		for range 6 {
+			read = 0
+			for i := range files {
+				for f, pos := &files[i], int64(0); pos < k.size; {
+					c.Turn(1)
+					b := f.At(pos)
+					if b == nil {
+						b = c.Add(f, Want{Pos: pos, Need: pos + 1, Wish: k.size, Limit: k.size})
+						read += b.Filled(arena.MaxSize)
+					}
+					c.Use(b)
+					f.Given(pos, b.End())
+					pos = b.End()
+				}
+			}
+		}
+		if served, grown := read == 0, c.bytes > least; served != k.served || grown != k.served {
+			t.Errorf("%s: the last pass read %d MiB, beside a cache of %d MiB", name, read>>20, c.bytes>>20)
+		}
+		pool.Abandon()
+	}
+}

@@ -12,4 +12,5 @@
 //	I1 data that nobody reads is worth nothing, however much of it there is
 //	I2 a size is worth it only if as many bytes were read lately as it has: the first touch of fresh
 //	   memory costs about what it costs to read the same bytes back from the disk
+//	I3 readers that the largest size would not serve make no size worth it
 package reuse

@@ -10,8 +10,11 @@ import (
 // Mark is the time at which bytes were kept, in bytes that had been kept before.
 type Mark int64
 
-// Distances is what one core knows of its readers. The zero value has seen none.
+// Distances is what one core knows of its readers.
 type Distances struct {
+	// Most is how many bytes can be kept at all. Who comes later than that would find nothing in any case.
+	Most int64
+
 	kept   int64
 	read   [64]int64 // bytes, by the length in bits of their distance
 	halved clock.Instant
@@ -28,7 +31,9 @@ func (d *Distances) Keep(bytes int64) Mark {
 
 // Read says that a reader came to bytes that were kept at a moment, whether they still are or not.
 func (d *Distances) Read(at Mark, bytes int64) {
-	d.read[bits.Len64(uint64(max(d.kept-int64(at), 0)))] += bytes
+	if distance := max(d.kept-int64(at), 0); distance <= d.Most { // I3
+		d.read[bits.Len64(uint64(distance))] += bytes
+	}
 }
 
 // Worth is how much memory for kept data has lately been worth it, a power of two. 0: none.

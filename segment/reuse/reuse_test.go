@@ -38,7 +38,7 @@ func TestWorth(t *testing.T) {
 		"900 MB behind":           {900 * mb, 900 * mb, 1024 * mb, true},
 		"behind all that is read": {5000 * mb, 0, 0, true},
 	} {
-		d := Distances{}
+		d := Distances{Most: 8192 * mb}
 		now := story(&d, 1, 60, 100*mb, c.behind, c.reads)
 		if got := d.Worth(now); got < c.least || got > c.most {
 			t.Errorf("%s: worth %d MB, want %d to %d", name, got/mb, c.least/mb, c.most/mb)
@@ -48,7 +48,7 @@ func TestWorth(t *testing.T) {
 
 // One scan of old data is no reason to keep new data longer: nobody will come to it so late again.
 func TestOneScan(t *testing.T) {
-	d := Distances{}
+	d := Distances{Most: 8192 * mb}
 	var marks []Mark
 	for range 4000 {
 		marks = append(marks, d.Keep(piece))
@@ -62,7 +62,7 @@ func TestOneScan(t *testing.T) {
 }
 
 func TestForgets(t *testing.T) {
-	d := Distances{}
+	d := Distances{Most: 8192 * mb}
 	now := story(&d, 1, 60, 100*mb, 900*mb, true)
 	if d.Worth(now) == 0 {
 		t.Fatal("worth nothing while it is read")
@@ -72,5 +72,12 @@ func TestForgets(t *testing.T) {
 	}
 	if got := d.Worth(now.Add(100 * time.Hour)); got != 0 {
 		t.Errorf("worth %d MB days later", got/mb)
+	}
+}
+
+func TestBeyondReach(t *testing.T) {
+	d := Distances{Most: 800 * mb}
+	if got := d.Worth(story(&d, 1, 60, 100*mb, 900*mb, true)); got != 0 {
+		t.Errorf("worth %d MB for a reader 900 MB behind, where 800 can be kept", got/mb)
 	}
 }
