@@ -101,6 +101,7 @@ type reading struct {
 	committed   bool             // aborted transactions are asked for, too
 	within      bool             // the first batch, too, has to be within max
 	steady      bool             // it goes on where another ended: read ahead
+	crowded     bool             // it is one of so many that what it leaves is gone when its reader comes again
 	buf         *readcache.Buf   // that it waits for; nil: for the segment's index
 	need        int64            // position up to which it waits for bytes
 	pins        []*readcache.Buf // that must stay meanwhile
@@ -248,6 +249,7 @@ func (rd *reader) run(q *queue.Queue[*reading], tries int) {
 func (rd *reader) advance(r *reading) (how outcome) {
 	defer rd.faulted(r, &how)
 	l := r.log
+	r.crowded = r.crowded || rd.cache.Crowded(rd.readings)
 	if r.find != nil && !l.left() {
 		if !rd.findPlace(r) {
 			return readOver
@@ -299,6 +301,10 @@ func (rd *reader) locate(r *reading) bool {
 		rd.awaitIndex(r)
 		return false
 	}
+	// The index names a batch before the one that is wanted. If a piece ends between, that one need not be read.
+	if p, known := g.side.Piece(rd.of(g).loaded, pos, g.size, g.end); known && p.Next <= r.from && p.End < g.size {
+		pos, exact = p.End, true
+	}
 	r.pos, r.exact = pos, exact
 	return true
 }
@@ -328,12 +334,7 @@ func (rd *reader) scan(r *reading) outcome {
 			if first >= 0 && (r.turns == answerTurns || budget.Alone()) {
 				break
 			}
-			if first >= 0 {
-				p = first
-				r.turns++
-			}
-			r.pos, r.exact = p, r.exact || p > r.pos
-			return budgetSpent
+			return rd.pause(r, first, p)
 		}
 		h, ok := w.look(p, next)
 		if ok && r.endsBefore(&h, first) {
@@ -372,6 +373,22 @@ func (rd *reader) scan(r *reading) outcome {
 	return rd.readOn(r, p)
 }
 
+// pause ends a reading's turn at p. Its buffers stay: those who lack memory would take them first.
+func (rd *reader) pause(r *reading, first, p int64) outcome {
+	from := p
+	if first >= 0 {
+		from = first
+		r.turns++
+	}
+	r.pos, r.exact = from, r.exact || from > r.pos
+	for _, pos := range [...]int64{from, p} {
+		if buf := rd.of(r.seg).cold.At(pos); buf != nil && !buf.IsWindow() {
+			r.pins = append(r.pins, buf.Pin())
+		}
+	}
+	return budgetSpent
+}
+
 // endsBefore says that a batch is beyond what is asked for. first is where that begins which was found, −1: nothing.
 func (r *reading) endsBefore(h *batchAt, first int64) bool {
 	switch {
@@ -407,13 +424,9 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 		pins = x.cold.Pin(pins, p, p+batch.HeaderSize)
 	}
 	if buf == nil {
-		wish := from + int64(r.max) + readSlack
-		exactly := rd.readsExactly(r)
-		if r.steady && !exactly {
-			wish = g.size
-		}
 		buf = rd.readMore(g, readcache.Want{
-			Pos: h.missing, Need: h.need, Wish: wish, Limit: rd.scanner.tail, Begun: len(pins) > 0, Exact: exactly,
+			Pos: h.missing, Need: h.need, Wish: rd.wish(r, from), Limit: rd.scanner.tail, Begun: len(pins) > 0,
+			Exact: r.crowded,
 		})
 		if buf == nil {
 			readcache.Unpin(pins)
@@ -428,9 +441,23 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 	return readWaits
 }
 
-// readsExactly says that a reading wants little, among many: whole buffers for each would be gone before they are used.
-func (rd *reader) readsExactly(r *reading) bool {
-	return rd.cache.Crowded(rd.readings) && int64(r.max) < rd.cache.BufSize()/4
+// wish is up to where bytes are worth reading for an answer that begins at from. Among many readings that is no more
+// than this answer can have and one read brings, in whole pieces, since only those can be checked.
+func (rd *reader) wish(r *reading, from int64) int64 {
+	g, end := r.seg, from+int64(r.max)+readSlack
+	switch {
+	case !r.crowded && r.steady:
+		return g.size
+	case !r.crowded:
+		return end
+	}
+	end = min(end, floor(from)+min(int64(rd.budget.Slice), rd.cache.BufSize()))
+	if end < g.size {
+		if p, known := g.side.Piece(rd.of(g).loaded, end, g.size, g.end); known {
+			return p.Begin
+		}
+	}
+	return end
 }
 
 // readFound answers with [from, to) of the segment, which ends below the offset next.
@@ -452,7 +479,7 @@ func (rd *reader) readFound(r *reading, from, to, next int64) outcome {
 	} else {
 		rd.results = append(rd.results, res)
 	}
-	if r.steady && !rd.readsExactly(r) {
+	if r.steady && !r.crowded {
 		rd.readAhead(r.log, g, to)
 	}
 	rd.freeReading(r)

@@ -44,7 +44,8 @@ func (rd *reader) usePages(g *seg, x *segReads, w *readcache.Want) bool {
 	if !g.finished() {
 		limit = w.Limit - w.Limit%rd.window
 	}
-	if x.direct || w.Exact || g.preparing || w.Pos >= limit || !rd.budget.Alone() ||
+	little := w.Exact && w.Wish-w.Pos < rd.cache.BufSize()/4
+	if x.direct || little || g.preparing || w.Pos >= limit || !rd.budget.Alone() ||
 		!rd.price.Pays(x.cold.WasRead(w.Pos)) {
 		return false
 	}

@@ -22,6 +22,8 @@ type Buf struct {
 	// enough, since readers go forward; who jumps about checks again.
 	from, to int64
 
+	given int64 // readers have got bytes up to here
+
 	filling bool // a read of it is wanted, or in flight
 	ahead   bool // nobody has asked for it yet
 	gone    bool // given up
@@ -39,10 +41,10 @@ type File struct {
 
 // past is what is known of a piece that was read into memory.
 type past struct {
-	read    bool       // a reader has come to its end
-	awaited bool       // but none since it was last read into memory
-	early   bool       // and so it was given up
-	gone    reuse.Mark // when it was last given up
+	read bool // a reader has come to its end
+	// The buffer that was last given up had [from, to) of it; no reader had come to what lay behind given.
+	from, given, to int32
+	gone            reuse.Mark
 }
 
 const pastPiece = 1 << 20
@@ -57,11 +59,11 @@ func (f *File) WasRead(pos int64) bool {
 func (f *File) Given(from, to int64) {
 	f.remember(int(to / pastPiece))
 	for i := from / pastPiece; i < to/pastPiece; i++ {
-		p := &f.past[i]
-		p.read, p.awaited, p.early = true, false, false
+		f.past[i].read = true
 	}
-	if f.At(to) == nil { // a short file ends within a piece
-		f.past[to/pastPiece].awaited = false
+	for i := f.after(to-1) - 1; i >= 0 && f.bufs[i].end > from; i-- {
+		b := f.bufs[i]
+		b.given = max(b.given, min(to, b.end))
 	}
 }
 
@@ -74,23 +76,24 @@ func (f *File) remember(piece int) {
 
 // added notes that bytes are read, and what it would have been worth to have them still.
 func (f *File) added(c *Cache, pos, size int64) {
-	i := int(pos / pastPiece)
-	f.remember(i)
-	p := &f.past[i]
-	if p.early {
+	f.remember(int(pos / pastPiece))
+	p, at := &f.past[pos/pastPiece], pos%pastPiece
+	// Reads that follow one another share a block, or what is checked together: that is no reason to keep either.
+	mostly := func(from int32) bool { return 2*(min(at+size, int64(p.to))-max(at, int64(from))) > size }
+	if mostly(p.given) {
 		c.lacked = min(c.lacked+size, c.pool.Budget()/share)
 	} else {
 		c.lacked = max(c.lacked-size/lackedFades, 0)
 	}
-	p.awaited, p.early = true, false
-	if p.gone > 0 {
+	if mostly(p.from) {
 		c.reuse.Read(p.gone, size)
 	}
 }
 
 func (f *File) dropped(c *Cache, b *Buf) {
-	p := &f.past[b.pos/pastPiece]
-	p.gone, p.early = c.reuse.Keep(int64(len(b.mem.Mem))), p.awaited
+	p, begin := &f.past[b.pos/pastPiece], b.pos-b.pos%pastPiece
+	p.from, p.given, p.to = int32(b.pos-begin), int32(max(b.given, b.pos)-begin), int32(b.end-begin)
+	p.gone = c.reuse.Keep(int64(len(b.mem.Mem)))
 }
 
 // after is the index of the first buffer that begins behind pos.

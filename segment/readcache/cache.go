@@ -49,7 +49,7 @@ type Want struct {
 	Limit int64 // where the file's bytes end
 	Begun bool  // the reader holds some of that batch, or of what is checked with it
 	Ahead bool  // nobody waits for it
-	Exact bool  // no more than the wish is of use, so a window is not
+	Exact bool  // the wish is of use, and no more: others take the cache before this reader is back
 }
 
 // BufSize is the largest usual size of a buffer.
@@ -64,7 +64,10 @@ func (c *Cache) BufSize() int64 {
 // Add makes a buffer for what is wanted, still empty. nil: there is no memory now.
 func (c *Cache) Add(f *File, w Want) *Buf {
 	at, size := floor(w.Pos), c.BufSize()
-	end := min(at-at%size+size, ceil(max(w.Wish, w.Need)))
+	end := ceil(max(w.Wish, w.Need))
+	if !w.Exact {
+		end = min(end, at-at%size+size)
+	}
 	if i := f.after(at); i < len(f.bufs) {
 		end = min(end, f.bufs[i].pos)
 	}
@@ -126,8 +129,11 @@ func (c *Cache) Turn(now clock.Instant) {
 // Over says that the buffers take more than their share.
 func (c *Cache) Over() bool { return c.bytes > c.most() }
 
-// Crowded says that there is no room for a whole buffer for each of so many readers.
-func (c *Cache) Crowded(readers int) bool { return int64(readers)*c.BufSize() > 2*c.most() }
+// Crowded says that there is no room for a whole buffer for each of so many readers. What the cache has grown by does
+// not count: they may be a few of thousands that are read in turn, and would make it grow to no end.
+func (c *Cache) Crowded(readers int) bool {
+	return int64(readers)*c.BufSize() > 2*min(least, c.pool.Budget()/share)
+}
 
 // MayReadAhead says whether there is room for a buffer that nobody waits for.
 func (c *Cache) MayReadAhead() bool { return c.ahead+c.BufSize() <= c.most()/2 }
