@@ -144,7 +144,7 @@ func (c *Core) Step(in *Input, out *Output) {
 	c.peers.Flush()
 	c.endFetches()
 	c.reads.unblockPins(c)
-	c.net.Flush()
+	c.net.Flush(c.writers())
 	c.noteShort()
 	next := c.wakes()
 	if full := c.wakeOthers(&c.ops); full {
@@ -154,6 +154,13 @@ func (c *Core) Step(in *Input, out *Output) {
 	c.stats.Ops += uint64(len(c.ops))
 	c.end(out, next)
 	out.Rest = c.now.Mono >= c.alertUntil && c.shard != nil && c.shard.Gathers()
+}
+
+func (c *Core) writers() (w conn.Writers) {
+	if c.shard != nil {
+		w.Lately, w.Now = c.shard.Writers()
+	}
+	return w
 }
 
 // alertFor is how long a core answers at once after it has had other work than its own producers'.

@@ -262,6 +262,9 @@ func (s *Shard) FindMaxTime(l *Log) (id uint32) { return s.rd.findMaxTime(l) }
 // Results are the answers since the last call; valid until the next.
 func (s *Shard) Results(now clock.Now) []Result { return s.rd.takeResults(now.Mono) }
 
+// Writers says whether any core has written lately, and whether this one has a write on its way, as of the last Turn.
+func (s *Shard) Writers() (lately, now bool) { return !s.rd.budget.Alone(), s.rd.budget.Writing() }
+
 // writers says what the disk is at, besides reads.
 func (s *Shard) writers() readcache.Writers {
 	writing := s.j.Writing() || len(s.through.logs) > 0

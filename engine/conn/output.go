@@ -29,6 +29,9 @@ type output struct {
 	inLine  bool        // it is in Set.toSeal
 	starved bool        // it waits for memory to encrypt into
 
+	sliced   bool   // the last send was a slice
+	received uint64 // bytes, by the core, when it began
+
 	went   int           // bytes since the last check
 	unread clock.Instant // for so long the client has read next to nothing of what is sent
 }
@@ -44,7 +47,8 @@ func (s *Set) sendSoon(cn *Conn) {
 }
 
 // Flush starts one send for every connection that has responses in order.
-func (s *Set) Flush() {
+func (s *Set) Flush(w Writers) {
+	s.slicer.writers = w
 	for i, cn := range s.unsent {
 		s.unsent[i] = nil
 		cn.unsent = false
@@ -53,6 +57,7 @@ func (s *Set) Flush() {
 		}
 	}
 	s.unsent = s.unsent[:0]
+	s.sendSlices()
 	s.sealInTurn()
 }
 
@@ -74,10 +79,10 @@ func (s *Set) send(cn *Conn) {
 	if len(left) > netio.MaxVec {
 		left = left[:netio.MaxVec]
 	}
-	bytes := uint64(0)
+	bytes, limit := uint64(0), s.sendLimit(cn)
 	for i := range left {
 		bytes += left[i].Len
-		if bytes >= sendMax {
+		if bytes >= limit {
 			left = left[:i+1]
 			break
 		}
@@ -86,7 +91,7 @@ func (s *Set) send(cn *Conn) {
 	if out.copies < copiesMost && cn.due.held == cn.due.head { // so that those before come free
 		op.Flags = netio.ZeroCopy
 	}
-	out.sending = true
+	out.sending, out.sliced = true, limit < sendMax && bytes >= limit
 	s.op(op)
 }
 
@@ -192,7 +197,11 @@ func (s *Set) Sent(d *netio.Completion) {
 		due.head++
 	}
 	s.giveBack(cn)
-	s.send(cn)
+	if out.sliced && len(out.left) > 0 {
+		s.sliceSent(cn)
+	} else {
+		s.send(cn)
+	}
 	if due.all() < maxInFlight {
 		s.look(cn)
 	}

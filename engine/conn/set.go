@@ -85,6 +85,8 @@ type Set struct {
 	frame     Frame // that is being served
 	admission admission
 
+	slicer slicer
+
 	sealed     tlsbuf.Buffers
 	toSeal     queue.Queue[Ref] // have long responses to encrypt
 	handshakes handshakes
@@ -152,7 +154,7 @@ func (s *Set) Wakes() clock.Instant {
 	if len(s.waiting) > 0 {
 		next = min(next, s.retry)
 	}
-	return min(next, s.deadlines.Next())
+	return min(next, s.deadlines.Next(), s.slicer.wakes())
 }
 
 // Released are the tasks of responses that are out, or whose clients are gone. The list is

@@ -31,6 +31,8 @@ type world struct {
 	behind bool    // storage
 	echo   bool    // requests are answered at once
 	lends  bool    // sends without a copy are possible, and memory comes back a turn later
+
+	writers Writers
 }
 
 type timer struct {
@@ -118,7 +120,7 @@ func (w *world) turn(most int) (busy bool) {
 		w.serve(cn)
 	}
 	w.s.Released()
-	w.s.Flush()
+	w.s.Flush(w.writers)
 	w.check()
 	ops := w.ops
 	w.ops = nil

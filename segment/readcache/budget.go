@@ -99,6 +99,9 @@ func (b *Budget) due(credit, rate int64) clock.Instant {
 // Alone says that nobody writes.
 func (b *Budget) Alone() bool { return !b.beside }
 
+// Writing says that this core does now.
+func (b *Budget) Writing() bool { return b.writing }
+
 // Worked says that readers go on in this turn.
 func (b *Budget) Worked() { b.worked = b.counted }
 
