@@ -81,7 +81,7 @@ func (f *File) added(c *Cache, pos, size int64) {
 	// Reads that follow one another share a block, or what is checked together: that is no reason to keep either.
 	mostly := func(from int32) bool { return 2*(min(at+size, int64(p.to))-max(at, int64(from))) > size }
 	if mostly(p.given) {
-		c.lacked = min(c.lacked+size, c.pool.Budget()/share)
+		c.lacked = min(c.lacked+size, c.limit())
 	} else {
 		c.lacked = max(c.lacked-size/lackedFades, 0)
 	}

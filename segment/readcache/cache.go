@@ -116,14 +116,17 @@ func (c *Cache) memory(n int, begun bool) *arena.Buf {
 	}
 }
 
+// limit is what the buffers may grow to.
+func (c *Cache) limit() int64 { return c.pool.Budget() / share }
+
 // most is what the buffers may take now.
 func (c *Cache) most() int64 {
-	return min(max(c.reuse.Worth(c.now), least+c.lacked), c.pool.Budget()/share)
+	return min(max(c.reuse.Worth(c.now), least+c.lacked), c.limit())
 }
 
 // Turn begins a turn of the core.
 func (c *Cache) Turn(now clock.Instant) {
-	c.now, c.reuse.Most = now, c.pool.Budget()/share-c.bytes // distances count from when a buffer was given up
+	c.now, c.reuse.Most = now, c.limit()-c.bytes // distances count from when a buffer was given up
 }
 
 // Over says that the buffers take more than their share.
@@ -132,7 +135,7 @@ func (c *Cache) Over() bool { return c.bytes > c.most() }
 // Crowded says that there is no room for a whole buffer for each of so many readers. What the cache has grown by does
 // not count: they may be a few of thousands that are read in turn, and would make it grow to no end.
 func (c *Cache) Crowded(readers int) bool {
-	return int64(readers)*c.BufSize() > 2*min(least, c.pool.Budget()/share)
+	return int64(readers)*c.BufSize() > 2*min(least, c.limit())
 }
 
 // MayReadAhead says whether there is room for a buffer that nobody waits for.
