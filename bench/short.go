@@ -112,9 +112,9 @@ func readBehind(ctx context.Context, c *record.Experiment, _ *record.Load, v *re
 }
 
 // written makes what is read, once per start, and warms a JVM on the path that is measured.
-func written(topic, most string) func(context.Context, *record.Experiment, *record.Variant) error {
+func written(topic, most string, args ...string) func(context.Context, *record.Experiment, *record.Variant) error {
 	return func(ctx context.Context, c *record.Experiment, v *record.Variant) error {
-		s, err := c.Load(ctx, v, shortFile, "fill", "--topic", topic, "--max-bytes", most)
+		s, err := c.Load(ctx, v, shortFile, "fill", append([]string{"--topic", topic, "--max-bytes", most}, args...)...)
 		if err == nil && s.Failed == "" && v.JVM {
 			s, err = c.Load(ctx, v, shortFile, "tail", "--topic", topic, "--duration", (c.WarmJVM / 2).String())
 		}
@@ -190,12 +190,22 @@ func validationLoads(*brokers) []*record.Load {
 // coldLoads show what a reader of old data does to writers. Ours has little memory, so that what is
 // read is old for it.
 func (b *brokers) coldLoads() []*record.Load {
-	l := short("cold", "100 B × 64 at 2 000 requests/s beside a reader of "+gigabytes(20)+" of old data",
-		[]string{durable, before, kafkaPlain}, record.Asked{Figure: record.Beside, Most: 1.2}, goal(record.P99),
-		least(record.OldBytes, 0.3e9), goal(record.OldCost))
-	l.Command = "bin/loadgen run bench/scenarios/" + shortFile + " --only paced,old"
-	l.Before, l.Measure, l.Length = written("filled", gigabytes(20)), beside, 20*time.Second
-	return []*record.Load{l}
+	cold := func(name, where, reader string, asked ...record.Asked) *record.Load {
+		l := short(name, "100 B × 64 at 2 000 requests/s beside a reader of "+gigabytes(20)+" of old data"+where,
+			both, append(asked, goal(record.P99), goal(record.OldCost))...)
+		l.Command, l.Length = "bin/loadgen run bench/scenarios/"+shortFile+" --only paced,"+reader, 20*time.Second
+		l.Measure = func(ctx context.Context, c *record.Experiment, l *record.Load, v *record.Variant, _ int) (
+			*record.Sample, error) {
+			return beside(ctx, c, l, v, reader)
+		}
+		return l
+	}
+	few := cold("cold", "", "old", most(record.Beside, 1.2), least(record.OldBytes, 0.3e9))
+	few.Before = written("filled", gigabytes(20))
+	wide := cold("cold-1000", " in 1 000 partitions, with the limits of Kafka's consumer", "old-wide",
+		goal(record.Beside), goal(record.OldBytes))
+	wide.Before = written("scattered", gigabytes(20), "--partitions", "1000")
+	return []*record.Load{few, wide}
 }
 
 // gigabytes are written before, unless GB says how many.
@@ -209,7 +219,7 @@ func gigabytes(usual int) string {
 // beside puts a paced load on a broker, alone and then beside a consumer that reads what only the disk has. The
 // consumer begins in the writer's warm-up and ends just before it. Alone it would be faster, and would leave ours with
 // mapped pages that dropCache cannot take.
-func beside(ctx context.Context, c *record.Experiment, l *record.Load, v *record.Variant, _ int) (
+func beside(ctx context.Context, c *record.Experiment, l *record.Load, v *record.Variant, old string) (
 	*record.Sample, error) {
 	paced := func() (*record.Sample, error) {
 		return c.Load(ctx, v, shortFile, "paced", "--warmup", "2s", "--duration", c.For(l).String())
@@ -227,7 +237,7 @@ func beside(ctx context.Context, c *record.Experiment, l *record.Load, v *record
 	reader := make(chan outcome, 1)
 	go func() {
 		time.Sleep(time.Second)
-		s, err := c.Load(ctx, v, shortFile, "old", "--warmup", "900ms", "--duration", c.For(l).String())
+		s, err := c.Load(ctx, v, shortFile, old, "--warmup", "900ms", "--duration", c.For(l).String())
 		reader <- outcome{s, err}
 	}()
 	s, err := paced()
@@ -238,10 +248,10 @@ func beside(ctx context.Context, c *record.Experiment, l *record.Load, v *record
 	if err != nil || s.Failed != "" {
 		return s, err
 	}
-	old, writing := read.s.Run, alone.Run.Broker.CPUSeconds/alone.Run.Seconds*read.s.Run.Seconds
+	got, writing := read.s.Run, alone.Run.Broker.CPUSeconds/alone.Run.Seconds*read.s.Run.Seconds
 	s.Figures = map[string]float64{
-		record.OldBytes: float64(old.ReceivedBytes) / old.Seconds,
-		record.OldCost:  (old.Broker.CPUSeconds - writing) / float64(old.ReceivedBytes) * 1e9,
+		record.OldBytes: float64(got.ReceivedBytes) / got.Seconds,
+		record.OldCost:  (got.Broker.CPUSeconds - writing) / float64(got.ReceivedBytes) * 1e9,
 	}
 	with, without := s.Run.Latencies[result.Response], alone.Run.Latencies[result.Response]
 	if a, known := without.At(0.99); known {
@@ -249,7 +259,7 @@ func beside(ctx context.Context, c *record.Experiment, l *record.Load, v *record
 		s.Figures[record.Beside] = p99 / a
 	}
 	m := *s.Run.Machine
-	m.Foreign -= old.Generator.CPUSeconds
+	m.Foreign -= got.Generator.CPUSeconds
 	s.Disturbed = alone.Disturbed
 	s.Disturb(record.Disturbance(&m, s.Run.Seconds))
 	return s, nil

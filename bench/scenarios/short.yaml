@@ -58,5 +58,7 @@ loads:
     from: start
     again: true
     warmup: 500ms
+  - {name: old-wide, mode: consume, topic: scattered, consumers: 4, from: start, again: true, warmup: 500ms,
+     fetch-bytes: 50MiB, partition-bytes: 1MiB}
   - {name: paced, mode: produce, topic: short, create: true, delete: true, connections: 4, in-flight: 64, batch: 64,
      rate: 128000}
