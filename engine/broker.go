@@ -173,7 +173,7 @@ func (b *Broker) openStorage() error {
 		FS: b.cfg.FS, Dir: b.cfg.DataDir, Also: b.cfg.AlsoDirs, Directory: directory, Pools: b.pools[:n],
 		Durability: b.cfg.Durability,
 		JournalDir: b.cfg.JournalDir, JournalFile: b.cfg.JournalFile, JournalMax: b.cfg.JournalMaxBytes / int64(n),
-		CacheBytes: b.cfg.CacheBytes / int64(n), Log: b.cfg.Log, Now: b.cfg.Clock.Now,
+		CacheBytes: b.cfg.CacheBytes / int64(n), Log: b.cfg.Log, Now: b.cfg.Clock.Now, ColdRate: b.cfg.ColdRate,
 		Serial: b.cfg.serial, OpenFiles: b.cfg.OpenFiles, LapsFrom: b.cfg.lapsFrom, ThroughMin: b.cfg.ThroughMin,
 	}, n, b.known())
 	if err != nil {

@@ -65,6 +65,7 @@ type Config struct {
 	JournalDir      string // journal.dir: of the journal files; "": in DataDir
 	JournalMaxBytes int64  // journal.max.bytes: all cores together
 	ThroughMin      int    // write.through.min.bytes: as in segment.Options
+	ColdRate        int64  // cold.read.bytes.per.second: as in segment.Options
 	OpenFiles       int    // segment files of all cores that may be open; 0: storage's default
 	Journals        int    // journal.count: the first so many cores own partitions; 0: as the disk suits
 

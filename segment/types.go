@@ -41,6 +41,7 @@ type Options struct {
 	ZeroCopyMin int   // batches from this size on reach the journal uncopied, default 64 KiB
 	ThroughMin  int   // and from this size on they may be written through to their segments, default 256 KiB
 	LapsFrom    int   // logs of a core from which on its checkpoints go in laps, default 2048
+	ColdRate    int64 // bytes a second that all cores read of old data beside writers, default readcache.DefaultRate
 
 	Log *slog.Logger
 	Now func() clock.Now // for Open only

@@ -52,6 +52,7 @@ func (s settings) options() (*options, error) {
 		func() error { return number(s, setCores, &c.Cores, 1, 1024) },
 		func() error { return s.memory(o) },
 		func() error { return s.cache(c) },
+		func() error { return number(s, setColdRate, &c.ColdRate, 1e6, 100e9) },
 		func() error { return s.identity(c) },
 		func() error { return s.journals(c) },
 		func() error { return s.limits(c) },

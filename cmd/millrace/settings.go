@@ -45,6 +45,8 @@ const (
 	setPeerSelf   = "peer.advertised"          // and where others reach it
 	setSecret     = "peer.secret.file"         // that all brokers of the cluster have
 
+	setColdRate = "cold.read.bytes.per.second" // from the disks beside writers, all cores
+
 	setPeerProtocol  = "peer.security.protocol"  // PLAINTEXT or SSL
 	setAdminProtocol = "admin.security.protocol" // the same
 )
@@ -54,7 +56,7 @@ var own = map[string]bool{
 	setSuperUsers: true, setIfNoACL: true,
 	setAdmin: true, setInsecure: true, setPlaintext: true, setCluster: true, setCache: true, setCores: true,
 	setDurability: true, setIO: true, setJournal: true, setJournalDir: true, setJournals: true, setMemory: true,
-	setGroups: true, setSeries: true, setStall: true, setAudit: true, setThrough: true,
+	setGroups: true, setSeries: true, setStall: true, setAudit: true, setThrough: true, setColdRate: true,
 	setTokens: true, setReaders: true, setAdmins: true, setHosts: true, setConsole: true, setRegistry: true,
 	setPeers: true, setPeerBind: true, setPeerSelf: true, setSecret: true,
 	setPeerProtocol: true, setAdminProtocol: true,

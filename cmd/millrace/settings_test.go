@@ -96,6 +96,7 @@ func TestImpossibleValues(t *testing.T) {
 		{"cores=0", "at least 1"}, {"cores=9999", "at most 1024"}, {"memory.bytes=1", "at least"},
 		{"cache.bytes=9223372036854775807", "more than memory.bytes"}, {"journal.max.bytes=5", "at least"},
 		{"write.through.min.bytes=100", "8192"},
+		{"cold.read.bytes.per.second=0", "1000000"},
 		{"auto.create.topics.enable=yes", "want true or false"}, {"allow.insecure=1", "want true or false"},
 		{"admin.listener=9644", "want HOST:PORT"}, {"admin.listener=0.0.0.0:9644", "allow.insecure"},
 		{"group.max.session.timeout.ms=1", "group.min.session.timeout.ms (6000)"},

@@ -20,6 +20,8 @@ import (
 // who waited for it has yet to send the next request. So reads are few enough for those moments,
 // and much credit may gather before one goes at any other.
 type Budget struct {
+	Rate int64 // bytes a second that this core's readers get beside writers
+
 	Reads int // that may be in flight, or smallReads times as many small ones
 	Slice int // bytes of one
 	Work  int // bytes that this turn may yet check
@@ -43,17 +45,19 @@ type Writers struct {
 	Now   bool          // this core's has a write on its way, or about to go
 	Last  clock.Instant // when some core's last had, 0: never
 	Bytes uint64        // that were written, by all cores
-	Cores int
 }
+
+// DefaultRate is what all cores' readers get together beside writers, in bytes a second.
+const DefaultRate = 290_000_000
 
 const (
 	// While nobody writes, reads are as large as is good for the disk, and a turn checks as
 	// much as one answer has.
-	aloneReads, aloneSlice, aloneWork    = 2, arena.MaxSize, arena.MaxSize
-	besideReads, besideSlice, besideWork = 1, 256 << 10, 64 << 10
-	// besideRate is what all cores' readers get together beside writers, in bytes a second, and
-	// besideShare times as much as is written, so that whoever is behind comes to the end.
-	besideRate, besideShare = 290_000_000, 2
+	aloneReads, aloneSlice, aloneWork = 2, arena.MaxSize, arena.MaxSize
+	besideSlice, besideWork           = 256 << 10, 64 << 10
+	// Readers get besideShare times as much as is written on top of the rate, so that whoever is behind comes to
+	// the end.
+	besideShare = 2
 	// gap is how long after a journal write reads may go without waiting for more credit.
 	gap = clock.Instant(20_000)
 	// late: so many bytes are due that they go at any moment. patience: so long readers are held.
@@ -69,31 +73,32 @@ func (b *Budget) Turn(now clock.Instant, w Writers) {
 	if b.writing = w.Now; ended {
 		b.ended = now
 	}
-	rate := besideRate / int64(w.Cores)
 	passed := min(now-b.counted, writersFor)
-	b.credit += int64(passed)*rate/int64(time.Second) + besideShare*int64(w.Bytes-b.matched)
+	b.credit += int64(passed)*b.Rate/int64(time.Second) + besideShare*int64(w.Bytes-b.matched)
 	b.credit = min(b.credit, late)
 	b.counted, b.matched = now, w.Bytes
 	if b.beside = w.Last > 0 && now < w.Last+writersFor; !b.beside {
 		b.Reads, b.Slice, b.Work, b.credit, b.Held = aloneReads, aloneSlice, aloneWork, 0, false
 		return
 	}
-	b.Reads, b.Slice, b.Work = besideReads, besideSlice, besideWork
+	times := int(max(b.Rate/DefaultRate, 1)) // a higher rate would not be reached in such small steps
+	b.Slice, b.Work = min(times*besideSlice, aloneSlice), min(times*besideWork, aloneWork)
+	b.Reads = min(times*besideSlice/b.Slice, aloneReads)
 	b.Held = (w.Now || ended) && b.credit < late && now < b.worked+patience
 	b.Soon = ended
-	b.next = b.due(late, rate)
-	if soon := b.due(0, rate); !w.Now && soon < b.ended+gap {
+	b.next = b.due(late)
+	if soon := b.due(0); !w.Now && soon < b.ended+gap {
 		b.next = soon
 	}
 }
 
 // due is when there will be so much credit.
-func (b *Budget) due(credit, rate int64) clock.Instant {
+func (b *Budget) due(credit int64) clock.Instant {
 	if credit <= b.credit {
 		return b.counted
 	}
 	// And a little: a turn that is a byte too early would come again and again.
-	return b.counted.Add(time.Duration((credit-b.credit)*int64(time.Second)/rate) + time.Microsecond)
+	return b.counted.Add(time.Duration((credit-b.credit)*int64(time.Second)/b.Rate) + time.Microsecond)
 }
 
 // Alone says that nobody writes.

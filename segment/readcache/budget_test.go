@@ -24,8 +24,7 @@ func TestReadersBesideAWriter(t *testing.T) {
 		{"no gap", ms, ms, 64 << 10, 1, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			var b Budget
-			w := Writers{Cores: c.cores}
+			b, w := Budget{Rate: DefaultRate / int64(c.cores)}, Writers{}
 			read, reads, between, held := 0, 0, 0, clock.Instant(0)
 			const step = 10_000
 			for now := clock.Instant(step); now < 1000*ms; now += step {
@@ -36,7 +35,7 @@ func TestReadersBesideAWriter(t *testing.T) {
 					w.Bytes += uint64(c.bytes)
 				}
 				b.Turn(now, w)
-				if b.Reads != besideReads || b.Slice != besideSlice || b.Work != besideWork {
+				if b.Reads != 1 || b.Slice != besideSlice || b.Work != besideWork {
 					t.Fatalf("beside a writer: %+v", b)
 				}
 				if held++; !b.Held {
@@ -56,7 +55,7 @@ func TestReadersBesideAWriter(t *testing.T) {
 					t.Fatalf("at %d the next read is at %d", now, next)
 				}
 			}
-			least := besideRate / c.cores // what is written counts, too, but never saves up more than late
+			least := int(b.Rate) // what is written counts, too, but never saves up more than late
 			if most := least + besideShare*int(w.Bytes); read < least*9/10 || read > most+late {
 				t.Errorf("%d bytes were read, not %d to %d", read, least, most)
 			}
@@ -67,10 +66,31 @@ func TestReadersBesideAWriter(t *testing.T) {
 	}
 }
 
+// Whatever rate is set is what readers get of a disk that takes 0.1 ms for a read and 0.2 ms for each MiB.
+func TestRates(t *testing.T) {
+	for _, rate := range []int64{10e6, DefaultRate, 1e9, 3e9} {
+		b, read := Budget{Rate: rate}, int64(0)
+		var ends []clock.Instant
+		for now := ms; now < 2001*ms; now += ms / 100 {
+			b.Turn(now, Writers{Now: now%ms < ms/4, Last: now})
+			for ; len(ends) > 0 && ends[0] <= now; ends = ends[1:] {
+				b.Done(smallReads)
+			}
+			for b.Room() && b.MayRead(now) {
+				b.Sent(b.Slice)
+				read, ends = read+int64(b.Slice), append(ends, now+ms/10+ms/5*clock.Instant(b.Slice)>>20)
+			}
+		}
+		if read < 2*rate*9/10 || read > 2*rate+late {
+			t.Errorf("%d bytes in two seconds at a rate of %d", read, rate)
+		}
+	}
+}
+
 // TestReadersAlone: a little while after the last write all limits are off, and nothing is owed.
 func TestReadersAlone(t *testing.T) {
-	var b Budget
-	w := Writers{Now: true, Last: 5 * ms, Cores: 1}
+	b := Budget{Rate: DefaultRate}
+	w := Writers{Now: true, Last: 5 * ms}
 	b.Turn(5*ms, w)
 	b.Worked()
 	b.Sent(100 << 20)
@@ -89,8 +109,8 @@ func TestReadersAlone(t *testing.T) {
 // Beside writers one read is in flight, or as many small ones as have its bytes.
 func TestSmallReadsGoTogether(t *testing.T) {
 	for size, want := range map[int]int{4096: smallReads, besideSlice / smallReads: smallReads, besideSlice / 2: 1} {
-		var b Budget
-		b.Turn(5*ms, Writers{Now: true, Last: 5 * ms, Cores: 1})
+		b := Budget{Rate: DefaultRate}
+		b.Turn(5*ms, Writers{Now: true, Last: 5 * ms})
 		var flying []Load
 		for b.Room() {
 			flying = append(flying, b.Sent(size))
