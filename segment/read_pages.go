@@ -89,7 +89,7 @@ func (rd *reader) fillWindow(f fill) {
 	spent, drop := rd.recycle()
 	rd.job(jobFill, f, func() any {
 		drop() // on this thread, which then finds those pages first
-		mem, cost, err := p.Fill(off, n)
+		mem, cost, err := p.Fill(off, n, true)
 		return filledWindow{p, mem, cost, err, spent}
 	})
 }

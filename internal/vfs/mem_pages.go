@@ -50,7 +50,7 @@ func (m *Mem) Pages(name string, _ int64, still bool) Pages {
 }
 
 // Fill reads.
-func (p *memPages) Fill(off, n int64) ([]byte, time.Duration, error) {
+func (p *memPages) Fill(off, n int64, _ bool) ([]byte, time.Duration, error) {
 	p.m.mu.Lock()
 	defer p.m.mu.Unlock()
 	if err := p.m.call("read", p.name); err != nil {

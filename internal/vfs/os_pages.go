@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"sort"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -86,7 +87,7 @@ func (p *osPages) mapFile(fd int) error {
 }
 
 // Fill reads and maps.
-func (p *osPages) Fill(off, n int64) ([]byte, time.Duration, error) {
+func (p *osPages) Fill(off, n int64, ahead bool) ([]byte, time.Duration, error) {
 	if err := p.open(); err != nil {
 		return nil, 0, err
 	}
@@ -98,6 +99,9 @@ func (p *osPages) Fill(off, n int64) ([]byte, time.Duration, error) {
 	runtime.LockOSThread() // whose time is taken
 	defer runtime.UnlockOSThread()
 	began := threadTime()
+	if !ahead {
+		p.readExactly(mem, off)
+	}
 	err := unix.Madvise(mem, unix.MADV_POPULATE_READ)
 	if err == nil {
 		err = touch(mem)
@@ -110,6 +114,24 @@ func (p *osPages) Fill(off, n int64) ([]byte, time.Duration, error) {
 		return nil, cost, pathError("read", p.name, err)
 	}
 	return mem, cost, nil
+}
+
+// readExactly has a window read and no more. A fault for a huge page reads up to two more, unless accesses are said to
+// be random; that is not said for longer, since the kernel would not count them as use. It also leaves a mark at which
+// the next reader goes on reading ahead, and that would be a core, in sendfile. A reader without a history takes the
+// mark away, and finds nothing missing within its reach. All this is a wish: errors are met again.
+func (p *osPages) readExactly(mem []byte, off int64) {
+	_ = unix.Madvise(p.mem, unix.MADV_RANDOM)
+	_ = unix.Madvise(mem[:1], unix.MADV_POPULATE_READ)
+	_ = unix.Madvise(p.mem, unix.MADV_NORMAL)
+	_ = unix.Fadvise(p.fd, off, int64(len(mem)), unix.FADV_WILLNEED) // where that was a small page
+	fd, err := openFd("/proc/self/fd/"+strconv.Itoa(p.fd), unix.O_RDONLY|unix.O_CLOEXEC)
+	if err != nil {
+		fd = p.fd // it reads ahead, but here
+	} else {
+		defer unix.Close(fd)
+	}
+	_, _ = unix.Pread(fd, make([]byte, 1), off)
 }
 
 // touch looks at every page: where a hypervisor has yet to give the memory that they lie in, it does so now,

@@ -26,9 +26,9 @@ func TestPages(t *testing.T) {
 		data := contentOf(PageWindow + 70_000)
 		must(t, f.WriteFile(name, data))
 		p := f.Pages(name, int64(len(data)), true)
-		a, _, err := p.Fill(0, PageWindow)
+		a, _, err := p.Fill(0, PageWindow, true)
 		must(t, err)
-		b, _, err := p.Fill(PageWindow, 70_000)
+		b, _, err := p.Fill(PageWindow, 70_000, false)
 		must(t, err)
 		if !bytes.Equal(a, data[:PageWindow]) || !bytes.Equal(b, data[PageWindow:]) {
 			t.Fatal("other bytes than the file has")
@@ -42,7 +42,7 @@ func TestPages(t *testing.T) {
 		if here == 0 {
 			t.Fatal("what was filled is never there")
 		}
-		if _, _, err := p.Fill(PageWindow, 70_001); !errors.Is(err, ErrNoPages) {
+		if _, _, err := p.Fill(PageWindow, 70_001, true); !errors.Is(err, ErrNoPages) {
 			t.Fatalf("behind the end: %v", err)
 		}
 		p.Cold(a)
@@ -51,10 +51,45 @@ func TestPages(t *testing.T) {
 		}
 		must(t, p.Close())
 
-		if _, _, err := f.Pages(filepath.Join(dir, "none"), 5, true).Fill(0, 5); !errors.Is(err, syscall.ENOENT) {
+		if _, _, err := f.Pages(filepath.Join(dir, "none"), 5, true).Fill(0, 5, true); !errors.Is(err, syscall.ENOENT) {
 			t.Fatalf("of no file: %v", err)
 		}
 	})
+}
+
+// Who sends a window reads nothing from the disk, since that is a core.
+func TestWindowsLeaveNothingToRead(t *testing.T) {
+	const size = 12 * PageWindow
+	for _, ahead := range []bool{false, true} {
+		name := filepath.Join(t.TempDir(), "a")
+		must(t, osFS{}.WriteFile(name, contentOf(size)))
+		p := osFS{}.Pages(name, size, true).(*osPages)
+		must(t, p.open())
+		defer p.Close()
+		must(t, unix.Fdatasync(p.fd))
+		must(t, unix.Fadvise(p.fd, 0, 0, unix.FADV_DONTNEED))
+		cached := func() (bytes int64) {
+			var stat unix.Cachestat_t
+			if err := unix.Cachestat(uint(p.fd), &unix.CachestatRange{}, &stat, 0); err != nil {
+				t.Skip("before Linux 6.5:", err)
+			}
+			return int64(stat.Cache) * BlockSize
+		}
+		if cached() > 0 {
+			t.Skip("this file system lives in the page cache")
+		}
+		for off := int64(0); off < 3*PageWindow; off += PageWindow {
+			_, _, err := p.Fill(off, PageWindow, ahead)
+			must(t, err)
+			filled := cached()
+			_, err = unix.Pread(p.fd, make([]byte, PageWindow), off)
+			must(t, err)
+			if sent := cached(); sent != filled {
+				t.Errorf("ahead %v, at %d: %d bytes in the page cache, %d before it was sent", ahead, off, sent, filled)
+			}
+			t.Logf("ahead %v: %d MiB for %d", ahead, filled>>20, (off+PageWindow)>>20)
+		}
+	}
 }
 
 // Somebody writes to a file that should be still: nothing that was found in it holds.
@@ -63,7 +98,7 @@ func TestPagesOfAChangedFile(t *testing.T) {
 		name := filepath.Join(dir, "a")
 		must(t, f.WriteFile(name, contentOf(100_000)))
 		p := f.Pages(name, 100_000, true)
-		mem, _, err := p.Fill(0, 100_000)
+		mem, _, err := p.Fill(0, 100_000, true)
 		must(t, err)
 		file, err := f.Open(name, ReadWrite, false)
 		must(t, err)
@@ -83,7 +118,7 @@ func TestPagesThatCameBack(t *testing.T) {
 	f, name := OS(), filepath.Join(t.TempDir(), "a")
 	must(t, f.WriteFile(name, contentOf(PageWindow)))
 	p := f.Pages(name, PageWindow, true)
-	mem, _, err := p.Fill(0, PageWindow)
+	mem, _, err := p.Fill(0, PageWindow, true)
 	must(t, err)
 	if !p.Here(mem) {
 		t.Fatal("not there at once")

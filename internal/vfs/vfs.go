@@ -145,8 +145,8 @@ type FS interface {
 type Pages interface {
 	// Fill has [off, off+n) read, where it is not in memory, and says where it lies and how much
 	// processor time that took. It waits for the disk. A page of the result is the same until
-	// Here says otherwise. ErrNoPages: this is not to be had.
-	Fill(off, n int64) (mem []byte, cost time.Duration, err error)
+	// Here says otherwise. ahead: the kernel may read what follows, too. ErrNoPages: this is not to be had.
+	Fill(off, n int64, ahead bool) (mem []byte, cost time.Duration, err error)
 	// Here says whether memory that Fill gave was never taken back since, and nobody has written to
 	// a file that is still: what was found in it then holds. It does not wait.
 	Here(mem []byte) bool
