@@ -208,6 +208,54 @@ func TestDearPagesAreRecycled(t *testing.T) {
 	}
 }
 
+// TestReadAgainBesideAWriter: the first pass goes by the page cache, the second fills it, however dear that is, and
+// the third leaves the disk to the writer. What is too much for the page cache is never brought there.
+func TestReadAgainBesideAWriter(t *testing.T) {
+	for _, k := range []struct {
+		memory int64
+		pages  vfs.PageCache
+		kept   bool
+	}{{64 << 20, vfs.UsualPages, true}, {64 << 20, vfs.DearPages, true}, {16 << 20, vfs.UsualPages, false}} {
+		r := newRig(t, 1)
+		r.cores, r.pools, r.budget, r.o.CacheBytes = 1, nil, k.memory, 1
+		r.fs.SetPages(k.pages)
+		r.topic(1, 1, DefaultConfig())
+		r.open()
+		c := &coldLog{rig: r, times: map[int64]int64{}, log: r.log(firstTP)}
+		for range 500 {
+			c.append(makeBatch(t, 1, 50_000, r.now.Wall, r.rng.Uint64()))
+		}
+		r.settle()
+		s, end := homeOf(c.log), c.log.Marks().High
+		pass := func() (read uint64) {
+			read = s.Stats().ColdBytes
+			for at := int64(0); at < end*4/5; {
+				id := s.Read(c.log, at, end, 200_000, false)
+				res, done := Result{}, false
+				for ; !done; res, done = r.results[0][id] {
+					c.append(makeBatch(t, 1, 1, r.now.Wall, 1))
+				}
+				delete(r.results[0], id)
+				got := c.take(s, res)
+				if !bytes.HasPrefix(c.naive(at, end, 200_000), got) || len(got) == 0 || s.rd.budget.Alone() {
+					t.Fatalf("at %d: %d other bytes, or no writer", at, len(got))
+				}
+				at += int64(len(got) / len(c.batches[0]))
+			}
+			return s.Stats().ColdBytes - read
+		}
+		first := pass()
+		mapped := s.rd.pageFiles
+		second, third := pass(), pass()
+		if mapped > 0 || (s.rd.pageFiles > 0) != k.kept || (third < first/10) != k.kept || second > first+first/10 {
+			t.Errorf("%+v: %d, %d and %d bytes from the disk; %d files mapped, then %d", k, first, second, third,
+				mapped, s.rd.pageFiles)
+		}
+		r.settle()
+		r.stop()
+	}
+}
+
 // TestPopularChunksGoToPages: what is read again and again leaves the tail, but not beside writers, and is the same.
 func TestPopularChunksGoToPages(t *testing.T) {
 	r := newRig(t, 1)

@@ -28,6 +28,8 @@ const (
 	mostLost = 3
 	// spentWindows stay in any case: sockets may still have their pages, and other readers may be close behind.
 	spentWindows = 16
+	// aheadWindows is how far the kernel reads beyond a window, if it may.
+	aheadWindows = 3
 )
 
 // place is a position in a segment.
@@ -37,19 +39,16 @@ type place struct {
 }
 
 // usePages decides whether a reader finds what is wanted in a file's pages, and how far they go. If not, it is
-// read by O_DIRECT. So it is beside writers, in small steps; and where pages are dear, the first time.
+// read by O_DIRECT.
 // Of a segment that is still written to they hold whole windows: a write would take one apart that it shares.
 func (rd *reader) usePages(g *seg, x *segReads, w *readcache.Want) bool {
 	limit := g.size
 	if !g.finished() {
 		limit = w.Limit - w.Limit%rd.window
 	}
-	little := w.Exact && w.Wish-w.Pos < rd.cache.BufSize()/4
-	if x.direct || little || g.preparing || w.Pos >= limit || !rd.budget.Alone() ||
-		!rd.price.Pays(x.cold.WasRead(w.Pos)) {
+	if x.direct || g.preparing || w.Pos >= limit || !rd.pagesPay(x, w) {
 		return false
 	}
-	w.Limit = limit
 	if x.pages == nil {
 		if !rd.mayMap() {
 			return false
@@ -59,8 +58,19 @@ func (rd *reader) usePages(g *seg, x *segReads, w *readcache.Want) bool {
 		p.done = func() { rd.leavePages(p) }
 		x.pages = p
 	}
+	w.Limit = limit
 	rd.mapped.Renew(x, &x.mapped)
 	return true
+}
+
+// pagesPay says whether a window is better than a buffer. Writers wait longer behind its read than behind small ones,
+// so beside them it is only for what is read again: later readers then leave them the disk altogether.
+func (rd *reader) pagesPay(x *segReads, w *readcache.Want) bool {
+	if !rd.budget.Alone() {
+		return rd.cache.ComesAgain(&x.cold, w.Pos)
+	}
+	little := w.Exact && w.Wish-w.Pos < rd.cache.BufSize()/4
+	return !little && rd.price.Pays(x.cold.WasRead(w.Pos))
 }
 
 // handToPages gives up the oldest chunks of a log as far as they are popular: their next reader brings them into the
@@ -75,7 +85,7 @@ func (s *Shard) handToPages() {
 		if x.direct || !s.mem.giveUp(c) {
 			return
 		}
-		x.cold.Given(from, to)
+		s.rd.cache.Given(&x.cold, from, to)
 	}
 }
 
@@ -87,16 +97,20 @@ func (rd *reader) fillWindow(f fill) {
 	f.load = rd.budget.Sent(int(n))
 	rd.stats.ColdReads++
 	spent, drop := rd.recycle()
+	// Behind what is written the kernel would fill pages with zeros.
+	alone := rd.budget.Alone()
+	ahead := alone && (f.seg.finished() || off+n+aheadWindows*rd.window <= f.seg.size)
 	rd.job(jobFill, f, func() any {
 		drop() // on this thread, which then finds those pages first
-		mem, cost, err := p.Fill(off, n, true)
-		return filledWindow{p, mem, cost, err, spent}
+		mem, cost, err := p.Fill(off, n, ahead)
+		return filledWindow{p, mem, cost, err, spent, alone}
 	})
 }
 
 // recycle hides the window that was read longest ago, if new pages are too dear: drop gives its own to the kernel.
+// Beside writers none are: a window is filled then only in order to stay.
 func (rd *reader) recycle() (spent fill, drop func()) {
-	for rd.spent.Len() > spentWindows && !rd.price.Grows() {
+	for rd.budget.Alone() && rd.spent.Len() > spentWindows && !rd.price.Grows() {
 		at := rd.spent.Pop()
 		if x := rd.segs[at.seg]; x != nil {
 			if buf, mem := x.cold.Retire(at.pos); buf != nil {
@@ -115,6 +129,7 @@ type filledWindow struct {
 	cost  time.Duration
 	err   error
 	spent fill // whose pages it took
+	alone bool // nobody wrote: it would have taken some if new ones were dear
 }
 
 func (rd *reader) windowFilled(f fill, w filledWindow) {
@@ -129,7 +144,9 @@ func (rd *reader) windowFilled(f fill, w filledWindow) {
 		w.pages.done()
 		rd.readDirect(f.seg, f.buf)
 	default:
-		rd.price.Filled(w.cost, int64(len(w.mem)))
+		if w.alone {
+			rd.price.Filled(w.cost, int64(len(w.mem)))
+		}
 		rd.stats.ColdBytes += uint64(len(w.mem))
 		f.buf.Mapped(rd.pool.Borrow(w.mem, w.pages.done))
 		rd.wake(f.seg, f.buf, protocol.None)
@@ -166,10 +183,11 @@ func (rd *reader) looked(f fill, here bool) {
 func (rd *reader) passed(g *seg, from, to int64) {
 	x := rd.of(g)
 	again := x.cold.WasRead(from)
-	x.cold.Given(from, to)
+	rd.cache.Given(&x.cold, from, to)
 	if x.pages == nil {
 		return
 	}
+	rd.mapped.Renew(x, &x.mapped)
 	rd.price.Served(to-from, again)
 	for buf := x.cold.At(from); buf != nil && buf.End() <= to; buf = x.cold.At(buf.End()) {
 		if mem, first := buf.Passed(to); first {
@@ -218,9 +236,13 @@ func (rd *reader) leavePages(p *filePages) {
 }
 
 // mayMap makes room for the pages of one more file: each takes a descriptor. False: all are being read.
+// Beside writers those stay that may be met again: to fill their windows anew would count against the rate.
 func (rd *reader) mayMap() bool {
 	most := max(rd.files.most/mappedShare, 1)
 	for x := rd.mapped.First(); x != nil && rd.pageFiles >= most; {
+		if !rd.budget.Alone() && rd.cache.InReach(&x.cold) {
+			break
+		}
 		next := x.mapped.Next()
 		if len(x.waiting) == 0 && !x.cold.Busy() {
 			rd.cache.Drop(&x.cold)

@@ -37,11 +37,12 @@ type Buf struct {
 type File struct {
 	bufs []*Buf
 	past []past // by pieces of pastPiece
+	read int64  // when a reader last got some of it, by Cache.loaded
 }
 
 // past is what is known of a piece that was read into memory.
 type past struct {
-	read bool // a reader has come to its end
+	read int64 // when a reader last came to its end, by Cache.loaded; 0: never
 	// The buffer that was last given up had [from, to) of it; no reader had come to what lay behind given.
 	from, given, to int32
 	gone            reuse.Mark
@@ -52,14 +53,28 @@ const pastPiece = 1 << 20
 // WasRead says whether a reader has got what lies at pos before, as far as is known.
 func (f *File) WasRead(pos int64) bool {
 	i := int(pos / pastPiece)
-	return i < len(f.past) && f.past[i].read
+	return i < len(f.past) && f.past[i].read > 0
 }
 
-// Given notes that a reader has got [from, to).
-func (f *File) Given(from, to int64) {
+// ComesAgain says that only the page cache would serve who wants what lies at pos: since it was last read more has come
+// from the disk than buffers can hold, but no more than the core's memory could. That stands for the page cache's room.
+func (c *Cache) ComesAgain(f *File, pos int64) bool {
+	if !f.WasRead(pos) {
+		return false
+	}
+	since := c.loaded - f.past[pos/pastPiece].read
+	return since > c.limit()/2 && since <= c.pool.Budget()
+}
+
+// InReach says that the page cache could still have what was last read of a file.
+func (c *Cache) InReach(f *File) bool { return c.loaded-f.read <= c.pool.Budget() }
+
+// Given notes that a reader has got [from, to) of a file.
+func (c *Cache) Given(f *File, from, to int64) {
+	f.read = max(c.loaded, 1)
 	f.remember(int(to / pastPiece))
 	for i := from / pastPiece; i < to/pastPiece; i++ {
-		f.past[i].read = true
+		f.past[i].read = f.read
 	}
 	for i := f.after(to-1) - 1; i >= 0 && f.bufs[i].end > from; i-- {
 		b := f.bufs[i]

@@ -31,6 +31,7 @@ type Cache struct {
 	bytes  int64
 	ahead  int64 // of them and of windows: read ahead, and nobody has come yet
 	lacked int64 // were read twice, of late, since they had to go before their reader came
+	loaded int64 // ever came from the disk, into them and into windows
 	spare  spare.Structs[Buf]
 	reuse  reuse.Distances // how much memory readers would have found of use
 	now    clock.Instant   // when the turn began
@@ -92,6 +93,7 @@ func (c *Cache) enter(v Buf) *Buf {
 	b := c.spare.Get()
 	*b = v
 	b.file.insert(b)
+	c.loaded += b.end - b.pos
 	if b.ahead {
 		c.ahead += b.end - b.pos
 	}

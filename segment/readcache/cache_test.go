@@ -119,7 +119,7 @@ func TestManyFilesAreReadOnce(t *testing.T) {
 					read += b.Filled(size)
 				}
 				c.Use(b)
-				files[i].Given(pos, pos+answer)
+				c.Given(&files[i], pos, pos+answer)
 			}
 		}
 		if times := float64(read) / float64(n*size); times > 1.05 || c.bytes > least+int64(2*n)<<20 {
@@ -157,7 +157,7 @@ func TestGrowsOnlyWhereThatServes(t *testing.T) {
 						read += b.Filled(arena.MaxSize)
 					}
 					c.Use(b)
-					f.Given(pos, b.End())
+					c.Given(f, pos, b.End())
 					pos = b.End()
 				}
 			}
