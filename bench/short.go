@@ -190,22 +190,26 @@ func validationLoads(*brokers) []*record.Load {
 // coldLoads show what a reader of old data does to writers. Ours has little memory, so that what is
 // read is old for it.
 func (b *brokers) coldLoads() []*record.Load {
-	cold := func(name, where, reader string, asked ...record.Asked) *record.Load {
-		l := short(name, "100 B × 64 at 2 000 requests/s beside a reader of "+gigabytes(20)+" of old data"+where,
-			both, append(asked, goal(record.P99), goal(record.OldCost))...)
+	cold := func(name, what, reader string, lead time.Duration, asked ...record.Asked) *record.Load {
+		l := short(name, "100 B × 64 at 2 000 requests/s beside a reader of "+what, both,
+			append(asked, goal(record.P99), goal(record.OldCost))...)
 		l.Command, l.Length = "bin/loadgen run bench/scenarios/"+shortFile+" --only paced,"+reader, 20*time.Second
 		l.Measure = func(ctx context.Context, c *record.Experiment, l *record.Load, v *record.Variant, _ int) (
 			*record.Sample, error) {
-			return beside(ctx, c, l, v, reader)
+			return beside(ctx, c, l, v, reader, lead)
 		}
 		return l
 	}
-	few := cold("cold", "", "old", most(record.Beside, 1.2), least(record.OldBytes, 0.3e9))
+	old := gigabytes(20) + " of old data"
+	few := cold("cold", old, "old", 0, most(record.Beside, 1.2), least(record.OldBytes, 0.3e9))
 	few.Before = written("filled", gigabytes(20))
-	wide := cold("cold-1000", " in 1 000 partitions, with the limits of Kafka's consumer", "old-wide",
+	wide := cold("cold-1000", old+" in 1 000 partitions, with the limits of Kafka's consumer", "old-wide", 0,
 		goal(record.Beside), goal(record.OldBytes))
 	wide.Before = written("scattered", gigabytes(20), "--partitions", "1000")
-	return []*record.Load{few, wide}
+	again := cold("again", "800MB of old data, from its third pass on", "old-again", 7*time.Second,
+		goal(record.Beside), goal(record.OldBytes))
+	again.Before = written("again", "800MB")
+	return []*record.Load{few, wide, again}
 }
 
 // gigabytes are written before, unless GB says how many.
@@ -218,14 +222,14 @@ func gigabytes(usual int) string {
 
 // beside puts a paced load on a broker, alone and then beside a consumer that reads what only the disk has. The
 // consumer begins in the writer's warm-up and ends just before it. Alone it would be faster, and would leave ours with
-// mapped pages that dropCache cannot take.
-func beside(ctx context.Context, c *record.Experiment, l *record.Load, v *record.Variant, old string) (
-	*record.Sample, error) {
-	paced := func() (*record.Sample, error) {
-		return c.Load(ctx, v, shortFile, "paced", "--warmup", "2s", "--duration", c.For(l).String())
+// mapped pages that dropCache cannot take. Their warm-up together is longer by lead.
+func beside(ctx context.Context, c *record.Experiment, l *record.Load, v *record.Variant, old string,
+	lead time.Duration) (*record.Sample, error) {
+	load := func(name string, warmup time.Duration) (*record.Sample, error) {
+		return c.Load(ctx, v, shortFile, name, "--warmup", warmup.String(), "--duration", c.For(l).String())
 	}
 	dropCache(ctx, c)
-	alone, err := paced()
+	alone, err := load("paced", 2*time.Second)
 	if err != nil || alone.Failed != "" {
 		return alone, err
 	}
@@ -237,10 +241,10 @@ func beside(ctx context.Context, c *record.Experiment, l *record.Load, v *record
 	reader := make(chan outcome, 1)
 	go func() {
 		time.Sleep(time.Second)
-		s, err := c.Load(ctx, v, shortFile, old, "--warmup", "900ms", "--duration", c.For(l).String())
+		s, err := load(old, lead+900*time.Millisecond)
 		reader <- outcome{s, err}
 	}()
-	s, err := paced()
+	s, err := load("paced", lead+2*time.Second)
 	read := <-reader
 	if err := failure(read.s, read.err); err != nil {
 		return nil, err

@@ -60,5 +60,6 @@ loads:
     warmup: 500ms
   - {name: old-wide, mode: consume, topic: scattered, consumers: 4, from: start, again: true, warmup: 500ms,
      fetch-bytes: 50MiB, partition-bytes: 1MiB}
+  - {name: old-again, mode: consume, topic: again, consumers: 4, from: start, again: true, warmup: 7s}
   - {name: paced, mode: produce, topic: short, create: true, delete: true, connections: 4, in-flight: 64, batch: 64,
      rate: 128000}
