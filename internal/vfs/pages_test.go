@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"path/filepath"
+	"runtime"
 	"syscall"
 	"testing"
 	"unsafe"
@@ -60,6 +61,8 @@ func TestPages(t *testing.T) {
 // Who sends a window reads nothing from the disk, since that is a core.
 func TestWindowsLeaveNothingToRead(t *testing.T) {
 	const size = 12 * PageWindow
+	runtime.LockOSThread() // whose reads are counted
+	defer runtime.UnlockOSThread()
 	for _, ahead := range []bool{false, true} {
 		name := filepath.Join(t.TempDir(), "a")
 		must(t, osFS{}.WriteFile(name, contentOf(size)))
@@ -68,26 +71,17 @@ func TestWindowsLeaveNothingToRead(t *testing.T) {
 		defer p.Close()
 		must(t, unix.Fdatasync(p.fd))
 		must(t, unix.Fadvise(p.fd, 0, 0, unix.FADV_DONTNEED))
-		cached := func() (bytes int64) {
-			var stat unix.Cachestat_t
-			if err := unix.Cachestat(uint(p.fd), &unix.CachestatRange{}, &stat, 0); err != nil {
-				t.Skip("before Linux 6.5:", err)
-			}
-			return int64(stat.Cache) * BlockSize
-		}
-		if cached() > 0 {
-			t.Skip("this file system lives in the page cache")
-		}
 		for off := int64(0); off < 3*PageWindow; off += PageWindow {
 			_, _, err := p.Fill(off, PageWindow, ahead)
 			must(t, err)
-			filled := cached()
+			var filled, sent unix.Rusage
+			must(t, unix.Getrusage(unix.RUSAGE_THREAD, &filled))
 			_, err = unix.Pread(p.fd, make([]byte, PageWindow), off)
 			must(t, err)
-			if sent := cached(); sent != filled {
-				t.Errorf("ahead %v, at %d: %d bytes in the page cache, %d before it was sent", ahead, off, sent, filled)
+			must(t, unix.Getrusage(unix.RUSAGE_THREAD, &sent))
+			if sectors := sent.Inblock - filled.Inblock; sectors > 0 {
+				t.Errorf("ahead %v: to send the window at %d read %d sectors", ahead, off, sectors)
 			}
-			t.Logf("ahead %v: %d MiB for %d", ahead, filled>>20, (off+PageWindow)>>20)
 		}
 	}
 }
