@@ -200,13 +200,13 @@ func (b *brokers) coldLoads() []*record.Load {
 		}
 		return l
 	}
-	old := gigabytes(20) + " of old data"
-	few := cold("cold", old, "old", 0, most(record.Beside, 1.2), least(record.OldBytes, 0.3e9))
+	const old = " of old data"
+	few := cold("cold", gigabytes(20)+old, "old", 0, most(record.Beside, 1.2), least(record.OldBytes, 0.3e9))
 	few.Before = written("filled", gigabytes(20))
-	wide := cold("cold-1000", old+" in 1 000 partitions, with the limits of Kafka's consumer", "old-wide", 0,
-		goal(record.Beside), goal(record.OldBytes))
-	wide.Before = written("scattered", gigabytes(20), "--partitions", "1000")
-	again := cold("again", "800MB of old data, from its third pass on", "old-again", 7*time.Second,
+	wide := cold("cold-1000", gigabytes(10)+old+" in 1 000 partitions, with the limits of Kafka's consumer",
+		"old-wide", 0, goal(record.Beside), goal(record.OldBytes))
+	wide.Before = written("scattered", gigabytes(10), "--partitions", "1000")
+	again := cold("again", "800MB"+old+", from its third pass on", "old-again", 7*time.Second,
 		goal(record.Beside), goal(record.OldBytes))
 	again.Before = written("again", "800MB")
 	return []*record.Load{few, wide, again}

@@ -9,7 +9,7 @@
 // started anywhere come to share them.
 //
 // A buffer may also be a window into the kernel's page cache, where many readers are served without a
-// copy and without memory of the core's.
+// copy and without memory of the core's. Beside writers only what is read again gets one (Cache.ComesAgain).
 //
 // Not its job: reading. It says what is missing (Buf.Missing), and is told what came (Buf.Filled).
 // It does not know batches either, but remembers which bytes were checked.
