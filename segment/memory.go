@@ -90,10 +90,14 @@ func (m *memory) addChunk(l *Log, g *seg, pos int64, buf *arena.Buf, base int64)
 // would be small writes. Where all have some KiB, as much again would be empty in each.
 func (m *memory) largestChunk(l *Log) int {
 	chunks, waits := int64(m.exist-m.count+1), l.tail.end-l.flushedAbs
-	if waits < smallDebt {
+	tails := int64(tailsUsual)
+	switch {
+	case m.pool.Held()-m.bytes > tailsUsual/2: // hundreds are busy, and each has a chunk that is half empty
+		tails, waits = tails/4, waits/4
+	case waits < smallDebt:
 		waits /= 4
 	}
-	share := min(m.pool.Budget()/(2*chunks), max(tailsUsual/chunks, usualChunk, waits))
+	share := min(m.pool.Budget()/(2*chunks), max(tails/chunks, usualChunk, waits))
 	size := maxChunk
 	for size > minChunk && int64(size) > share {
 		size >>= 1

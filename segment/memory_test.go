@@ -78,6 +78,41 @@ func TestABusyLogAmongIdleOnes(t *testing.T) {
 	r.close()
 }
 
+// TestTailsOfHundredsOfBusyLogs: much waits of each, but they do not all take the chunks of a busy one among idle ones.
+func TestTailsOfHundredsOfBusyLogs(t *testing.T) {
+	const logs, each = 600, 40
+	r := newRig(t, 0)
+	r.cores, r.pools, r.budget = 1, nil, 4<<30
+	r.o.JournalFile, r.o.JournalMax = 8<<20, 512<<20
+	r.topic(1, logs, DefaultConfig())
+	r.open()
+	s := r.shards[0]
+	s.pool.Poison = false
+	r.settle()
+	s.checkpoint.state = checkpointWriting // as behind a slow disk
+	v, empty := makeBatch(t, 1, 15_000, r.now.Wall, 1), int64(0)
+	for i := range logs * each {
+		for s.Admit(len(v)) != Admitted {
+			r.turn()
+			r.perform(len(r.waiting))
+		}
+		if s.AppendLeader(r.log(lapTP(i%logs)), v, 1, r.now.Wall); i%logs == logs-1 {
+			rest := int64(0)
+			for _, l := range s.Logs() {
+				c := l.tail.last()
+				rest += int64(len(c.mem) - c.n)
+			}
+			empty = max(empty, rest)
+		}
+	}
+	if t.Logf("%d MB were empty", empty>>20); empty > tailsUsual/3 {
+		t.Fail()
+	}
+	s.checkpoint.state = checkpointIdle
+	r.settle()
+	r.close()
+}
+
 // TestTailsOfThousandsOfBusyLogs: they take little more than has yet to be written, and less is kept beside them.
 func TestTailsOfThousandsOfBusyLogs(t *testing.T) {
 	const logs = 8000
