@@ -23,6 +23,8 @@ type osPages struct {
 	size  int64
 	still bool
 
+	advice sync.RWMutex // it holds for the whole mapping, and must not meet another Fill's fault
+
 	mu       sync.Mutex // of the first Fill
 	fd       int
 	mem      []byte
@@ -102,7 +104,9 @@ func (p *osPages) Fill(off, n int64, ahead bool) ([]byte, time.Duration, error) 
 	if !ahead {
 		p.readExactly(mem, off)
 	}
+	p.advice.RLock()
 	err := unix.Madvise(mem, unix.MADV_POPULATE_READ)
+	p.advice.RUnlock()
 	if err == nil {
 		err = touch(mem)
 	}
@@ -116,14 +120,16 @@ func (p *osPages) Fill(off, n int64, ahead bool) ([]byte, time.Duration, error) 
 	return mem, cost, nil
 }
 
-// readExactly has a window read and no more. A fault for a huge page reads up to two more, unless accesses are said to
-// be random; that is not said for longer, since the kernel would not count them as use. It also leaves a mark at which
-// the next reader goes on reading ahead, and that would be a core, in sendfile. A reader without a history takes the
-// mark away, and finds nothing missing within its reach. All this is a wish: errors are met again.
+// readExactly has a window read and no more. A fault for a huge page reads up to three more, unless accesses are said
+// to be random; that is not said for longer, since the kernel would not count them as use. It also leaves a mark at
+// which the next reader goes on reading ahead, and that would be a core, in sendfile. A reader without a history takes
+// the mark away, and finds nothing missing within its reach. All this is a wish: errors are met again.
 func (p *osPages) readExactly(mem []byte, off int64) {
+	p.advice.Lock()
 	_ = unix.Madvise(p.mem, unix.MADV_RANDOM)
 	_ = unix.Madvise(mem[:1], unix.MADV_POPULATE_READ)
 	_ = unix.Madvise(p.mem, unix.MADV_NORMAL)
+	p.advice.Unlock()
 	_ = unix.Fadvise(p.fd, off, int64(len(mem)), unix.FADV_WILLNEED) // where that was a small page
 	fd, err := openFd("/proc/self/fd/"+strconv.Itoa(p.fd), unix.O_RDONLY|unix.O_CLOEXEC)
 	if err != nil {
