@@ -208,7 +208,7 @@ func TestDearPagesAreRecycled(t *testing.T) {
 	}
 }
 
-// TestReadAgainBesideAWriter: the first pass goes by the page cache, the second fills it, however dear that is, and
+// TestReadAgainBesideAWriter: the first pass bypasses the page cache, the second fills it, however dear that is, and
 // the third leaves the disk to the writer. What is too much for the page cache is never brought there.
 func TestReadAgainBesideAWriter(t *testing.T) {
 	for _, k := range []struct {
