@@ -201,15 +201,18 @@ func TestReauthenticationBehindRequestsInFlight(t *testing.T) {
 	}
 }
 
-func TestJavaGetsItsHandshakeApart(t *testing.T) {
+func TestJavaCannotBufferItsHandshake(t *testing.T) {
 	r := newSASLRig(t)
 	fd, produce := r.alice(r.guest("10.0.0.1")), produceRequest("t", 0, records(1, "v"))
 	r.write(fd, append(pipeline(produce), formatter.AppendRequest(nil, handshake(sasl.Plain), 1<<31-8)...))
-	if r.answer(fd, produce); len(r.ends[fd].got) > 0 {
-		t.Fatal("both responses came at once")
+	const buffered = 16709 + 16704 // SSLSession's packet and application buffer sizes
+	if r.answer(fd, produce); len(r.ends[fd].got) <= buffered {
+		t.Fatalf("a response of %d bytes", len(r.ends[fd].got))
 	}
-	r.pass(1)
-	r.answer(fd, handshake(sasl.Plain))
+	resp := r.answer(fd, handshake(sasl.Plain)).(*kmsg.SASLHandshakeResponse)
+	if resp.ErrorCode != 0 || !slices.Equal(slices.Compact(resp.SupportedMechanisms), []string{sasl.Plain}) {
+		t.Fatalf("%+v", resp)
+	}
 	if resp := r.ask(fd, saslToken(asAlice)).(*kmsg.SASLAuthenticateResponse); resp.ErrorCode != 0 {
 		t.Errorf("%+v", resp)
 	}

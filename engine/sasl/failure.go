@@ -67,12 +67,18 @@ func (b *backoff) fail(l *login, now clock.Instant) time.Duration {
 	return max(least, min(least<<(max(address, user)/doublingDebt), delayMax))
 }
 
-// failed audits a failure, and has then run when its delay is over.
+// failed audits a failure, and has then run when its delay is over, unless the connection is over by then (I5).
 func (s *Server) failed(l *login, why string, then func()) (at clock.Instant) {
 	now := s.core.Now().Mono
 	at = now.Add(s.failures.fail(l, now))
 	s.record(l, why)
-	s.delay(l, l.to, at, then)
+	to := l.to
+	l.later = then
+	s.core.After(at, func() {
+		if l := s.find(to); l != nil {
+			l.later()
+		}
+	})
 	return at
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -162,29 +163,20 @@ func (s *Server) Handshake(f *conn.Frame) {
 	l.mechanism, l.exchange = chosen, exchange{raw: rq.Version == 0}
 	s.expect(l, s.firstStep(name))
 	if l.renewal() && f.Correlation >= javaCorrelations {
-		s.delay(l, f.To, now.Add(javaPause), func() { rq.Answer(resp) })
-		return
+		resp.SupportedMechanisms = slices.Repeat([]string{name}, javaBuffers/(2+len(name))+1)
 	}
 	rq.Answer(resp)
 }
 
-// Java's client re-authenticates with requests in flight, under correlation ids that it keeps for SASL. If it reads
-// their responses and that of the handshake at once, the latter stays in its TLS buffer while it sleeps on the socket,
-// until its request timeout. So the handshake's response comes apart from the others.
+// Java's client re-authenticates with requests in flight, under correlation ids that it keeps for SASL. It takes one
+// response each time its socket is readable. If it has read the handshake's into its TLS buffers together with those
+// before it, it sleeps on an empty socket until its request timeout. So the handshake's response is made longer than
+// those buffers, by naming the mechanism again and again: its end stays in the socket until its turn has come, however
+// late the client is.
 const (
 	javaCorrelations = math.MaxInt32 - 7
-	javaPause        = 100 * time.Millisecond
+	javaBuffers      = 36 << 10 // it has two, each of one TLS record: 33.4 KB
 )
-
-// delay has then run at an instant, unless the connection is over by then (I5).
-func (s *Server) delay(l *login, to conn.Ref, at clock.Instant, then func()) {
-	l.later = then
-	s.core.After(at, func() {
-		if l := s.find(to); l != nil {
-			l.later()
-		}
-	})
-}
 
 // Authenticate answers SaslAuthenticate, and the raw tokens that stand in its place.
 func (s *Server) Authenticate(f *conn.Frame) {
