@@ -4,6 +4,7 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.*;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.Function;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.*;
@@ -12,7 +13,7 @@ import org.apache.kafka.common.serialization.*;
 
 public class Security {
     public record Probe(String Name, String Addr, String Protocol, String CA, String Cert, String Mechanism,
-            String User, String Password, String Token, String Topic, String Group, int Seconds) {}
+            String User, String Password, String Token, String Topic, String Group, int Seconds, boolean Slow) {}
 
     static final int ROUND = 200;
     static final String RENEWALS = "successful-reauthentication-total";
@@ -44,6 +45,8 @@ public class Security {
                 "ssl.truststore.type", "PEM", "ssl.truststore.location", p.CA));
         if (!p.Cert.isEmpty()) c.putAll(Map.of("ssl.keystore.type", "PEM", "ssl.keystore.location", p.Cert));
         if (p.Mechanism.isEmpty()) return c;
+        // Else the client bootstraps again if its idle first connection ends during a re-authentication.
+        if (p.Seconds > 0) c.put("metadata.recovery.strategy", "none");
         c.put("sasl.mechanism", p.Mechanism);
         if (p.Mechanism.equals("OAUTHBEARER")) {
             c.put("sasl.jaas.config", MODULES + "oauthbearer.OAuthBearerLoginModule required;");
@@ -85,8 +88,10 @@ public class Security {
     static int round(Probe p, Producer<String, String> producer, KafkaConsumer<String, String> consumer, int read)
             throws Exception {
         List<Future<RecordMetadata>> sent = new ArrayList<>();
-        int written = read + ROUND;
-        for (int n = read; n < written; n++) sent.add(producer.send(new ProducerRecord<>(p.Topic, value(n))));
+        int written = read + (p.Slow ? 5 * ROUND : ROUND);
+        // Callbacks run on the thread that reads responses, so those pile up in the socket.
+        Callback then = p.Slow ? (where, error) -> LockSupport.parkNanos(3_000_000) : null;
+        for (int n = read; n < written; n++) sent.add(producer.send(new ProducerRecord<>(p.Topic, value(n)), then));
         for (var f : sent) f.get();
         while (read < written) {
             var records = consumer.poll(Duration.ofSeconds(60));

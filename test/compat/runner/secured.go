@@ -22,6 +22,7 @@ import (
 // with "open.", bob nothing; admin, and whoever is anonymous, everything.
 type secured struct {
 	*campaign
+	isApache bool
 	dir      string
 	addrs    map[string]string // by listener
 	settings map[string]string // the same for Kafka and Millrace
@@ -85,7 +86,7 @@ func newSecured(c campaign, dir, engine string) (*secured, error) {
 		s.addListener(l.name, l.protocol, strings.Fields(l.settings))
 	}
 	s.settings["advertised.listeners"] = s.settings["listeners"]
-	if engine == "kafka" {
+	if s.isApache = engine == "kafka"; s.isApache {
 		s.broker = s.apache()
 	} else {
 		words := []string{filepath.Join(c.tools.repo, "bin/millrace"), "serve", "--data", "{data}",

@@ -27,6 +27,7 @@ type probe struct {
 	Token                     string // a file
 	Topic, Group              string
 	Seconds                   int
+	Slow                      bool // Java's only: the producer's callbacks take their time
 }
 
 // prober is such a program.
@@ -84,6 +85,12 @@ func (s *secured) waves(client prober) [][]probe {
 			probe{Name: m + " over TLS 1.3", Addr: "sasl13", Mechanism: m})
 		lasting = append(lasting, probe{Name: m + " re-authenticates under load", Addr: "reauth", Mechanism: m,
 			Seconds: int(2*loginLifetime/time.Second) + 1})
+	}
+	if client.name == "java-client" && !s.isApache { // with Kafka it stalls until its request timeout
+		for _, m := range saslMechanisms {
+			lasting = append(lasting, probe{Name: m + " re-authenticates with slow callbacks", Addr: "reauth",
+				Mechanism: m, Seconds: lasting[0].Seconds, Slow: true})
+		}
 	}
 	waves := [][]probe{{}, {}, {}}
 	for w, wave := range [][]probe{good, lasting, refusedProbes} {
