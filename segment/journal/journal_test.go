@@ -346,6 +346,32 @@ func TestPatience(t *testing.T) {
 	}
 }
 
+// A stall leaves many waiting once. Where entries are few, those after it are not held for as many; where they are
+// many, they are.
+func TestPaceAfterAStall(t *testing.T) {
+	const began, took, stalled = clock.Instant(1_000_000), 200 * time.Microsecond, 20
+	for apart, held := range map[time.Duration]bool{paceMost / 2: false, paceMost / 5: true} {
+		var p pace
+		commit := func(entries int, took time.Duration) {
+			p.pipelined = entries
+			p.began(entries, time.Duration(entries)*apart)
+			p.took(took)
+		}
+		for range 100 {
+			commit(1, took)
+		}
+		commit(1, stalled*apart)
+		commit(stalled, took)
+		for i := range paceSure {
+			p.pipelined = 1
+			if rest := p.next(began, 1).Sub(began); rest > 0 != held {
+				t.Errorf("entries %v apart: commit %d after the stall waits for %v", apart, i, rest)
+			}
+			commit(1, took)
+		}
+	}
+}
+
 // The disk rests where most commits are followed by as long a pause as they took, whatever a few of them take.
 func TestTheDiskRests(t *testing.T) {
 	for _, c := range []struct {

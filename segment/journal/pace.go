@@ -10,6 +10,7 @@ import (
 // then lets all of it wait. So the disk rests for as long as it has worked, and the next commit grows. But
 // when nearly all who append wait already, it begins at once: nothing more would come. Where many entries come, and
 // all from clients that do not wait for answers, the disk rests longer: that takes nothing from their rate.
+// Where few come, a rest would gather nothing, however many a stall has left waiting.
 
 const (
 	// paceMost is how long after the begin of a commit the next one begins at the latest.
@@ -18,6 +19,8 @@ const (
 	paceTimes, patientTimes = 2, 4
 	// paceOver is after how long without a new commit no other is expected soon.
 	paceOver = 2 * paceMost
+	// paceSparse is the mean time between entries above which none waits for another.
+	paceSparse = paceMost / 3
 
 	paceWeight = 8  // a commit moves the mean by 1/8 of the difference
 	paceForget = 32 // and takes 1/32 off the peak
@@ -32,6 +35,7 @@ const (
 // pace says when a commit may begin.
 type pace struct {
 	mean, last time.Duration // of a commit
+	apart      time.Duration // mean time between entries
 	peak       int           // most entries that waited at the same time, of late
 	owed       int           // what is yet to be taken off the peak, in 1/paceForget
 
@@ -59,6 +63,7 @@ func (p *pace) began(entries int, after time.Duration) {
 	}
 	p.peak, p.owed, p.pipelined = p.peak-p.owed/paceForget, p.owed%paceForget, 0
 	p.waiting(entries)
+	p.apart += (min(after/time.Duration(max(entries, 1)), paceOver) - p.apart) / paceWeight
 }
 
 // took notes a commit that is over.
@@ -69,8 +74,11 @@ func (p *pace) patient(entries int) bool { return p.pipelined >= entries && p.pe
 // rests says that most commits leave the disk half of its time. A mean would follow the few that met a stall.
 func (p *pace) rests() bool { return p.rested > 0 }
 
-// enough says that nearly all who append wait.
+// enough says that nearly all who append wait, or that the others are far away.
 func (p *pace) enough(entries int) bool {
+	if p.apart > paceSparse {
+		return true
+	}
 	missing := p.peak / paceRest
 	if !p.patient(entries) {
 		missing = max(missing, min(p.peak/2, paceFew))
