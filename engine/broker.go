@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	crand "crypto/rand"
 	"errors"
@@ -327,9 +328,12 @@ func (b *Broker) launch() error {
 			"socket.request.max.bytes", b.cfg.RequestMaxBytes, "taken", most,
 			"core_memory", b.pools[0].Budget())
 	}
-	for i, c := range b.cores {
-		cpu := sched.Processor(i, len(b.cores), int(b.bound[0].Port))
-		d := &driver{core: c, ring: b.rings[i], jobs: b.jobs, cpu: cpu, done: make(chan struct{})}
+	server := sched.Server{Cores: len(b.cores), Port: int(b.bound[0].Port)}
+	if b.others == nil {
+		server.Dir = cmp.Or(b.cfg.JournalDir, b.cfg.DataDir)
+	}
+	for i, cpu := range server.Processors() {
+		d := &driver{core: b.cores[i], ring: b.rings[i], jobs: b.jobs, cpu: cpu, done: make(chan struct{})}
 		b.drivers = append(b.drivers, d)
 	}
 	for _, d := range b.drivers {

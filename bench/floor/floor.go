@@ -75,7 +75,7 @@ func Listen(addr, file string, apart time.Duration) (s *Server, err error) {
 		return nil, err
 	}
 	at := netip.MustParseAddrPort(s.Addr)
-	s.cold, s.cpu = stub.NewResponder(at), sched.Processor(0, 1, int(at.Port()))
+	s.cold, s.cpu = stub.NewResponder(at), sched.Server{Cores: 1, Port: int(at.Port()), Dir: file}.Processors()[0]
 	return s, nil
 }
 

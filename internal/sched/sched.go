@@ -24,31 +24,6 @@ const (
 // runs for 10 ms on end, and then looks after it thousands of times a second: docs/decisions/0023-wakes.md.
 const YieldEach = 9 * time.Millisecond
 
-// Processor is the one for core i of a server that has so many. Servers of one host begin at different ones, by their
-// ports. −1: the process may use too few to leave one over, and the kernel had better choose.
-func Processor(i, cores, port int) int {
-	var set unix.CPUSet
-	if unix.SchedGetaffinity(0, &set) != nil || set.Count() <= cores {
-		return -1
-	}
-	var allowed []int
-	for cpu := range len(set) * 64 {
-		if set.IsSet(cpu) {
-			allowed = append(allowed, cpu)
-		}
-	}
-	return allowed[(len(allowed)-1-i+port)%len(allowed)]
-}
-
-// Pin keeps the calling thread on a processor; −1: on none. Its goroutine must be locked to it.
-func Pin(cpu int) {
-	if cpu >= 0 {
-		var set unix.CPUSet
-		set.Set(cpu)
-		_ = unix.SchedSetaffinity(0, &set) // a wish: a container may forbid it
-	}
-}
-
 // Urgent lets the calling thread go before others when it wakes, for good. Its goroutine must be locked to it.
 func Urgent() { setSlice(0, short) }
 
