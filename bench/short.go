@@ -258,8 +258,9 @@ func beside(ctx context.Context, c *record.Experiment, l *record.Load, v *record
 		record.OldCost:  (got.Broker.CPUSeconds - writing) / float64(got.ReceivedBytes) * 1e9,
 	}
 	with, without := s.Run.Latencies[result.Response], alone.Run.Latencies[result.Response]
-	if a, known := without.At(0.99); known {
-		p99, _ := with.At(0.99)
+	p99, _ := with.At(0.99)
+	// No reader halves a p99: then the run alone has met a stall, and the ratio would flatter.
+	if a, known := without.At(0.99); known && p99 > a/2 {
 		s.Figures[record.Beside] = p99 / a
 	}
 	m := *s.Run.Machine

@@ -134,8 +134,8 @@ func (n *Node) Files() int {
 	return len(all)
 }
 
-// portLikeDefault is a free port with which a broker pins its cores as it does with 9092. Which processors they have is
-// worth a third of the requests, where one of them takes the disk's interrupts.
+// portLikeDefault is a free port with which a broker pins its cores as it does with 9092, where the port decides that
+// (package sched). Which processors they have is worth up to a third of the requests.
 func portLikeDefault() int {
 	for {
 		if port := process.FreePort(); port == 0 || (port-9092)%runtime.NumCPU() == 0 {
