@@ -18,7 +18,7 @@ const (
 	saved = 250 * time.Microsecond
 	// So much of that pays for new pages, when a MiB is read for the first time and when again. They take the disk's
 	// time, too: a second pass must gain more from those that the first has bought than it loses to its own.
-	earned, earnedAgain = saved / 2, saved / 5
+	earned, earnedAgain = saved / 4, saved / 8
 	// mostDebt buys some 50 MB of the dearest ones.
 	mostDebt = 100 * time.Millisecond
 	// After mostDear fills in a row it is not new pages that are dear: one of tryEach is filled all the same.

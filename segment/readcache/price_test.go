@@ -14,8 +14,8 @@ func TestPrice(t *testing.T) {
 		filled, kept    [2]int        // at least, at most
 	}{
 		"huge pages":       {200 * us, 200 * us, [2]int{windows, windows}, [2]int{windows, windows}},
-		"memory is lazy":   {4000 * us, 100 * us, [2]int{windows, windows}, [2]int{windows / 16, windows / 12}},
-		"a little lazy":    {700 * us, 100 * us, [2]int{windows, windows}, [2]int{windows * 9 / 10, windows}},
+		"memory is lazy":   {4000 * us, 100 * us, [2]int{windows, windows}, [2]int{windows / 28, windows / 21}},
+		"a little lazy":    {700 * us, 100 * us, [2]int{windows, windows}, [2]int{windows * 7 / 10, windows * 8 / 10}},
 		"all of them dear": {600 * us, 600 * us, [2]int{mostDear + 1, windows / 50}, [2]int{grown, windows / 50}},
 	} {
 		var p Price
@@ -39,7 +39,7 @@ func TestPrice(t *testing.T) {
 	}
 }
 
-// A pass over what was read before spends less than half as much on new pages.
+// A pass over what was read before spends about half as much on new pages.
 func TestPriceOfLaterPasses(t *testing.T) {
 	const window, windows = 2 << 20, 50_000
 	kept := func(again bool) (n int) {
@@ -54,7 +54,7 @@ func TestPriceOfLaterPasses(t *testing.T) {
 		}
 		return n
 	}
-	if first, later := kept(false), kept(true); later < first/3 || later > first/2 {
+	if first, later := kept(false), kept(true); later < first*9/20 || later > first*11/20 {
 		t.Errorf("%d windows with new pages in the first pass, %d in a later one", first, later)
 	}
 }
