@@ -84,3 +84,26 @@ func TestSendMapped(t *testing.T) {
 		}
 	})
 }
+
+// TestShortSendGoesFirst: it does not wait in its slot while a long one is made.
+func TestShortSendGoesFirst(t *testing.T) {
+	onEngines(t, Options{}, func(t *testing.T, h *harness) {
+		short, shortPeer := h.tcp()
+		long, _ := h.tcp()
+		ops := []Op{
+			{Kind: OpSend, Fd: *short, Tag: h.tag(), Mem: h.mem(8)},
+			{Kind: OpSend, Fd: *long, Tag: h.tag(), Mem: h.mem(longSend)},
+		}
+		h.submit(ops...)
+		fds := []unix.PollFd{{Fd: *shortPeer, Events: unix.POLLIN}}
+		n, err := unix.Poll(fds, 5000)
+		for errors.Is(err, unix.EINTR) {
+			n, err = unix.Poll(fds, 5000)
+		}
+		if n != 1 {
+			t.Errorf("the short one has not come before Reap: %v", err)
+		}
+		h.want(ops[0].Tag, 8)
+		h.wait(ops[1].Tag)
+	})
+}

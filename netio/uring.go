@@ -34,6 +34,9 @@ const (
 	// quickBytes is how much one enter may copy without telling Go's scheduler: at
 	// 4 GB/s some 60 µs, for which the collector can wait.
 	quickBytes = 256 << 10
+	// longSend takes so long that what somebody waits for is entered before it. Else that would follow a sendfile, and
+	// the kernel keeps writes back until it has been through all slots of an enter.
+	longSend = 64 << 10
 )
 
 // waitArg is struct io_uring_getevents_arg.
@@ -64,6 +67,7 @@ type uring struct {
 	vecs    []iovec  // bump-allocated between two enters: the kernel copies at enter
 	vecUsed int
 	bytes   uint64 // staged to be copied by the next enter
+	awaited bool   // a write, a sync or a short send is staged
 
 	ringFd   int32
 	tid      int // the bound thread; 0 = not bound yet
@@ -182,7 +186,7 @@ func (u *uring) entered(errno unix.Errno) {
 		invariant.Checkf(false, "io_uring_enter: %v", errno)
 	}
 	if u.k.staged() == 0 {
-		u.vecUsed, u.bytes = 0, 0
+		u.vecUsed, u.bytes, u.awaited = 0, 0, false
 	}
 }
 

@@ -29,12 +29,18 @@ func (u *uring) stage(op *Op) bool {
 			return true
 		}
 	case OpSend:
+		if u.awaited && long(op) {
+			u.flush()
+		}
 		if op.Flags&WaitAll == 0 && u.o.hasMapped(pieces(op.Vec)) {
 			return u.sendMapped(op)
 		}
 	}
 	return u.stageOne(op)
 }
+
+// long says that a send is one of longSend bytes.
+func long(op *Op) bool { return len(op.Mem)+int(totalLen(pieces(op.Vec))) >= longSend }
 
 // sendMapped sends at once. If the socket is full the ring sends a little: that waits for room.
 func (u *uring) sendMapped(op *Op) bool {
@@ -64,6 +70,7 @@ func (u *uring) stageOne(op *Op) bool {
 	e.UserData = uint64(op.Tag)
 	u.fill(e, slot, op)
 	u.owe(e, op.Tag)
+	u.awaited = u.awaited || op.Kind == OpWrite || op.Kind == OpSync || op.Kind == OpSend && !long(op)
 	if op.Kind == OpSend && op.Flags&ZeroCopy != 0 {
 		u.lend(e, op)
 	}
