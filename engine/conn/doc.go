@@ -23,5 +23,5 @@
 //	I7  Wide requests of the cold APIs cannot take most of a core, however many they are (wide.go).
 //	I8  Long responses over TLS share a turn's encryption in the order of their coming; short ones do not wait
 //	    (stage.go).
-//	I9  Beside writers a long response takes the core for a slice at a time (slices.go).
+//	I9  Beside writers long responses take the core for one slice a turn, together (slices.go).
 package conn

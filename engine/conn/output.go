@@ -29,11 +29,17 @@ type output struct {
 	inLine  bool        // it is in Set.toSeal
 	starved bool        // it waits for memory to encrypt into
 
-	sliced   bool   // the last send was a slice
-	received uint64 // bytes, by the core, when it began
+	slice slice
+	cut   cut
 
 	went   int           // bytes since the last check
 	unread clock.Instant // for so long the client has read next to nothing of what is sent
+}
+
+// cut is what the send under way leaves out of its last piece: left lacks that until it has ended.
+type cut struct {
+	piece int
+	bytes uint64
 }
 
 // busy says whether the client has yet to take something.
@@ -72,27 +78,33 @@ func (s *Set) send(cn *Conn) {
 		s.sendSealed(cn)
 		return
 	}
-	left := out.left
-	if len(left) == 0 {
-		return
+	if len(out.left) > 0 && !s.waitsForSlice(cn) {
+		s.sendUpTo(cn, sendMax)
 	}
-	if len(left) > netio.MaxVec {
-		left = left[:netio.MaxVec]
-	}
-	bytes, limit := uint64(0), s.sendLimit(cn)
+}
+
+// sendUpTo starts a send of about so many bytes at most, and says of how many.
+func (s *Set) sendUpTo(cn *Conn, limit uint64) (bytes uint64) {
+	out := &cn.out
+	left := out.left[:min(len(out.left), netio.MaxVec)]
 	for i := range left {
-		bytes += left[i].Len
-		if bytes >= limit {
-			left = left[:i+1]
-			break
+		if bytes += left[i].Len; bytes < limit {
+			continue
 		}
+		if over := bytes - limit; over >= sliceLeast {
+			out.cut = cut{i, over}
+			left[i].Len, bytes = left[i].Len-over, limit
+		}
+		left = left[:i+1]
+		break
 	}
 	op := netio.Op{Kind: netio.OpSend, Fd: cn.fd, Tag: cn.tag(TagSend), Vec: left}
 	if out.copies < copiesMost && cn.due.held == cn.due.head { // so that those before come free
 		op.Flags = netio.ZeroCopy
 	}
-	out.sending, out.sliced = true, limit < sendMax && bytes >= limit
+	out.sending, out.slice.received = true, s.core.Stats.Copied.Received
 	s.op(op)
+	return bytes
 }
 
 // lineUp turns ready responses into pieces.
@@ -184,6 +196,10 @@ func (s *Set) Sent(d *netio.Completion) {
 	if cn.tls != nil {
 		n = cn.tls.Sent(n)
 	}
+	if out.cut.bytes > 0 {
+		out.left[out.cut.piece].Len += out.cut.bytes
+		out.cut = cut{}
+	}
 	out.left = advance(out.left, n)
 	out.sentOf += n
 	for due.head != out.queued {
@@ -197,11 +213,8 @@ func (s *Set) Sent(d *netio.Completion) {
 		due.head++
 	}
 	s.giveBack(cn)
-	if out.sliced && len(out.left) > 0 {
-		s.sliceSent(cn)
-	} else {
-		s.send(cn)
-	}
+	s.sliceSent(cn, n)
+	s.send(cn)
 	if due.all() < maxInFlight {
 		s.look(cn)
 	}

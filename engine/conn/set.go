@@ -154,7 +154,7 @@ func (s *Set) Wakes() clock.Instant {
 	if len(s.waiting) > 0 {
 		next = min(next, s.retry)
 	}
-	return min(next, s.deadlines.Next(), s.slicer.wakes())
+	return min(next, s.deadlines.Next(), s.slicer.wakes(s.now))
 }
 
 // Released are the tasks of responses that are out, or whose clients are gone. The list is

@@ -5,17 +5,19 @@ import (
 	"millrace/internal/queue"
 )
 
-// To hand a megabyte to a socket takes a core half a millisecond, and Kafka's consumer asks for fifty. Producers would
-// wait all that time, also those whose commit is on its way: the kernel's thread that takes it from the write to the
-// flush runs on the processor that the disk interrupts, which is often the core's. So beside writers a long response
-// goes in slices, and during a commit the core sleeps between them (I9).
+// To hand a megabyte to a socket takes a core up to half a millisecond, and Kafka's consumer asks for fifty. Producers
+// would wait all that time, also those whose commit is on its way: the kernel's thread that takes it from the write to
+// the flush runs on the processor that the disk interrupts, which is often the core's. So beside writers long responses
+// take turns, a turn sends one slice of them, after all else, and during a commit the core sleeps between two (I9).
 
 const (
-	// sliceBytes is what a send ends after, with the piece that goes beyond. It grows by sliceShare times what the
-	// core has received since the connection's last one: so readers outrun writers however long turns take.
-	sliceBytes, sliceShare = 128 << 10, 2
-	// slicePause is about as long as a slice takes.
-	slicePause = clock.Instant(100_000)
+	// sliceBytes is what a turn sends of long responses. Each connection has besides sliceShare times what the core has
+	// received since its last send: so readers outrun writers however many they are, and however long turns take.
+	sliceBytes, sliceShare = 512 << 10, 2
+	// sliceLeast is not worth a send of its own, nor a wait.
+	sliceLeast = 64 << 10
+	// slicePause follows a whole slice, unless the commit ends sooner. It is about as long as to copy one takes.
+	slicePause = clock.Instant(200_000)
 )
 
 // Writers is what producers do.
@@ -27,43 +29,74 @@ type Writers struct {
 // slicer is what the connections of a core share of that.
 type slicer struct {
 	writers Writers
-	rest    queue.Queue[Ref] // have sent a slice, and have more
+	line    queue.Queue[Ref] // wait for a slice
 	resume  clock.Instant    // they go on then at the latest
 }
 
-// sendLimit is after how many bytes a connection's next send ends.
-func (s *Set) sendLimit(cn *Conn) uint64 {
-	received := s.core.Stats.Copied.Received
-	since := received - cn.out.received
-	if cn.out.received = received; !s.slicer.writers.Lately {
-		return sendMax
-	}
-	return min(sliceBytes+sliceShare*since, sendMax)
+// slice is a connection's part in it.
+type slice struct {
+	waits    bool   // it is in the line
+	received uint64 // bytes, by the core, when its last send began
+	paced    bool   // that send is a slice
+	share    uint64 // of it: its pause does not count that
 }
 
-// sliceSent has the next one wait for the end of the turn, at least.
-func (s *Set) sliceSent(cn *Conn) {
-	if s.slicer.rest.Len() == 0 {
-		s.slicer.resume = s.now + slicePause
-	}
-	s.slicer.rest.Push(cn.ref())
+// share is what a connection may send beside writers without waiting.
+func (s *Set) share(cn *Conn) uint64 {
+	return sliceShare * (s.core.Stats.Copied.Received - cn.out.slice.received)
 }
 
-// sendSlices lets those go on who need not wait any longer.
+// waitsForSlice puts a connection in line if it has much to send beside writers.
+func (s *Set) waitsForSlice(cn *Conn) bool {
+	sl := &cn.out.slice
+	if sl.waits || !s.slicer.writers.Lately {
+		return sl.waits
+	}
+	if share := s.share(cn); share < sendMax && longer(cn.out.left, sliceLeast+share) {
+		sl.waits = true
+		s.slicer.line.Push(cn.ref())
+	}
+	return sl.waits
+}
+
+// sendSlices gives the turn's slice to the first in line.
 func (s *Set) sendSlices() {
-	if s.slicer.writers.Now && s.now < s.slicer.resume {
+	p := &s.slicer
+	if p.writers.Now && s.now < p.resume {
 		return
 	}
-	for s.slicer.rest.Len() > 0 {
-		if cn := s.Find(s.slicer.rest.Pop()); cn != nil && !cn.out.sending {
-			s.send(cn)
+	for left := uint64(sliceBytes); p.line.Len() > 0 && left >= sliceLeast; {
+		cn := s.Find(p.line.Pop())
+		if cn == nil {
+			continue
 		}
+		sl := &cn.out.slice
+		if sl.waits = false; !p.writers.Lately {
+			s.sendUpTo(cn, sendMax)
+			continue
+		}
+		sl.paced, sl.share = true, s.share(cn)
+		sent := s.sendUpTo(cn, min(left+sl.share, sendMax))
+		left -= min(left, sent-min(sent, sl.share))
 	}
 }
 
-func (p *slicer) wakes() clock.Instant {
-	if p.rest.Len() == 0 {
-		return clock.Never
+// sliceSent makes the pause as long as so many bytes are worth: a full socket takes few.
+func (s *Set) sliceSent(cn *Conn, n int) {
+	sl := &cn.out.slice
+	if sl.paced && uint64(n) > sl.share {
+		pause := slicePause * clock.Instant(uint64(n)-sl.share) / sliceBytes
+		s.slicer.resume = min(max(s.slicer.resume, s.now)+pause, s.now+slicePause)
 	}
-	return p.resume
+	sl.paced = false
+}
+
+func (p *slicer) wakes(now clock.Instant) clock.Instant {
+	switch {
+	case p.line.Len() == 0:
+		return clock.Never
+	case p.writers.Now:
+		return p.resume
+	}
+	return now
 }

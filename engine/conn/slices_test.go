@@ -1,6 +1,9 @@
 package conn
 
 import (
+	"bytes"
+	"encoding/binary"
+	"math/rand/v2"
 	"testing"
 
 	"millrace/protocol"
@@ -17,8 +20,8 @@ func TestSlices(t *testing.T) {
 		pauses      bool
 	}{
 		"alone":           {Writers{}, 0, 1, 1, false},
-		"between commits": {Writers{Lately: true}, 0, 12, 12, false},
-		"during a commit": {Writers{Lately: true, Now: true}, 0, 12, 12, true},
+		"between commits": {Writers{Lately: true}, 0, 4, 4, false},
+		"during a commit": {Writers{Lately: true, Now: true}, 0, 4, 4, true},
 		"much is written": {Writers{Lately: true}, 500_000, 2, 3, false},
 	} {
 		w := newWorld(t, 64<<20)
@@ -45,5 +48,88 @@ func TestSlices(t *testing.T) {
 		if got := len(k.correlations()); got != responses || sends < c.least || sends > c.most || pauses > 0 != c.pauses {
 			t.Errorf("%s: %d responses in %d sends, with %d pauses", name, got, sends, pauses)
 		}
+	}
+}
+
+// askedLong is a world in which so many clients have an answer of one long piece, and writers have just begun.
+func askedLong(t *testing.T, clients int) (w *world, answer []byte) {
+	w = newWorld(t, 64<<20)
+	for fd := range int32(clients) {
+		w.connect(3 + fd).in = request(protocol.Fetch, 0, "c", 10)
+	}
+	w.run()
+	answer = make([]byte, 1_000_000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(answer)
+	binary.BigEndian.PutUint32(answer, uint32(len(answer)-4))
+	for _, a := range w.asked {
+		w.s.RespondCopy(a.to, answer)
+	}
+	w.asked, w.writers = nil, Writers{Lately: true}
+	return w, answer
+}
+
+// TestOneSliceATurn: however many readers there are and however long their pieces, a turn sends one slice; they take
+// turns, and get their bytes whole whatever their sockets take at a time.
+func TestOneSliceATurn(t *testing.T) {
+	for _, takes := range []int{1 << 30, sliceBytes - 1, 70_001} {
+		w, answer := askedLong(t, 5)
+		w.lends = takes%2 == 1
+		for busy := true; busy; {
+			busy = w.turn(takes)
+			sent, least, most := uint64(0), len(answer), 0
+			for _, k := range w.order {
+				if least, most = min(least, len(k.out)), max(most, len(k.out)); k.send != nil {
+					for _, v := range k.send.Vec {
+						sent += v.Len
+					}
+				}
+			}
+			if sent > sliceBytes+2*sliceLeast || most-least > sliceBytes+sliceLeast {
+				t.Fatalf("%d bytes in one turn; clients have %d to %d", sent, least, most)
+			}
+		}
+		for i, k := range w.order {
+			if !bytes.Equal(k.out, answer) {
+				t.Errorf("%d at a time: client %d has %d other bytes than its %d", takes, i, len(k.out), len(answer))
+			}
+		}
+	}
+}
+
+// TestShortResponsesDoNotWait: neither for a pause nor behind the line. And a pause is as long as what the socket took.
+func TestShortResponsesDoNotWait(t *testing.T) {
+	w, _ := askedLong(t, 3)
+	w.writers.Now, w.echo = true, true
+	w.turn(0)
+	w.turn(sliceBytes / 4)
+	if due := w.s.Wakes() - w.now; due < slicePause/5 || due > slicePause/4 {
+		t.Fatalf("after a quarter of a slice the next is due in %d ns", due)
+	}
+	producer := w.connect(9)
+	producer.in = request(protocol.Produce, 7, "p", 10)
+	w.run()
+	if got := producer.correlations(); len(got) != 1 || len(w.order[1].out) > 0 {
+		t.Fatalf("during the pause the producer got %v, a reader %d bytes", got, len(w.order[1].out))
+	}
+}
+
+// TestLineOutlivesClientsAndWriters: who is gone does not hold the others up, and without writers nobody waits.
+func TestLineOutlivesClientsAndWriters(t *testing.T) {
+	w, answer := askedLong(t, 4)
+	w.turn(0)
+	for cn := range w.s.All() {
+		if cn.fd < 5 { // one sends a part of its piece, one is in line
+			w.s.HangUp(cn)
+		}
+	}
+	w.writers = Writers{}
+	w.turn(1 << 30)
+	for _, k := range w.order[2:] {
+		if k.send == nil || k.send.Vec[0].Len != uint64(len(answer)) {
+			t.Fatalf("the send without writers: %+v", k.send)
+		}
+	}
+	if w.run(); !w.order[0].closed || !w.order[1].closed || !bytes.Equal(w.order[3].out, answer) {
+		t.Errorf("closed: %v, %v; the last has %d bytes", w.order[0].closed, w.order[1].closed, len(w.order[3].out))
 	}
 }
