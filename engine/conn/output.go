@@ -26,7 +26,7 @@ type output struct {
 	sentOf  int         // bytes of the head response that are out already
 	lent    int         // sends that are out, but the kernel still has their memory
 	copies  int         // the last so many sends were to be without a copy, and were not
-	inLine  bool        // it is in Set.toSeal
+	inLine  bool        // it is in Set.toSeal or, without TLS, in the slicer's line
 	starved bool        // it waits for memory to encrypt into
 
 	slice slice

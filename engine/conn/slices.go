@@ -35,7 +35,6 @@ type slicer struct {
 
 // slice is a connection's part in it.
 type slice struct {
-	waits    bool   // it is in the line
 	received uint64 // bytes, by the core, when its last send began
 	paced    bool   // that send is a slice
 	share    uint64 // of it: its pause does not count that
@@ -48,15 +47,15 @@ func (s *Set) share(cn *Conn) uint64 {
 
 // waitsForSlice puts a connection in line if it has much to send beside writers.
 func (s *Set) waitsForSlice(cn *Conn) bool {
-	sl := &cn.out.slice
-	if sl.waits || !s.slicer.writers.Lately {
-		return sl.waits
+	out := &cn.out
+	if out.inLine || !s.slicer.writers.Lately {
+		return out.inLine
 	}
-	if share := s.share(cn); share < sendMax && longer(cn.out.left, sliceLeast+share) {
-		sl.waits = true
+	if share := s.share(cn); share < sendMax && longer(out.left, sliceLeast+share) {
+		out.inLine = true
 		s.slicer.line.Push(cn.ref())
 	}
-	return sl.waits
+	return out.inLine
 }
 
 // sendSlices gives the turn's slice to the first in line.
@@ -70,11 +69,11 @@ func (s *Set) sendSlices() {
 		if cn == nil {
 			continue
 		}
-		sl := &cn.out.slice
-		if sl.waits = false; !p.writers.Lately {
+		if cn.out.inLine = false; !p.writers.Lately {
 			s.sendUpTo(cn, sendMax)
 			continue
 		}
+		sl := &cn.out.slice
 		sl.paced, sl.share = true, s.share(cn)
 		sent := s.sendUpTo(cn, min(left+sl.share, sendMax))
 		left -= min(left, sent-min(sent, sl.share))
