@@ -15,7 +15,10 @@ const (
 )
 
 // x/sys/cpu tells of VPCLMULQDQ only together with AVX-512, which many processors with it lack.
-var folds = cpu.X86.HasAVX2 && cpu.X86.HasSSE42 && extendedFeatures()&(1<<10) != 0
+var (
+	folds     = cpu.X86.HasAVX2 && cpu.X86.HasSSE42 && cpu.X86.HasPCLMULQDQ
+	foldsWide = folds && extendedFeatures()&(1<<10) != 0
+)
 
 // factors move the two halves of 16 bytes a block ahead: Gopal et al., Fast CRC Computation for Generic Polynomials
 // Using PCLMULQDQ Instruction, Intel 2009.
@@ -36,6 +39,9 @@ func crcBlocks(sum uint32, b []byte) (_ uint32, n int) {
 		return sum, 0
 	}
 	n = len(b) &^ (block - 1)
+	if !foldsWide {
+		return ^foldNarrow(^sum, &b[0], n, &factors), n
+	}
 	return ^fold(^sum, &b[0], n, &factors), n
 }
 
@@ -64,6 +70,11 @@ func extendedFeatures() uint32
 //
 //go:noescape
 func fold(state uint32, p *byte, n int, factors *[2]uint64) uint32
+
+// foldNarrow is fold in registers of half the size, for processors without VPCLMULQDQ.
+//
+//go:noescape
+func foldNarrow(state uint32, p *byte, n int, factors *[2]uint64) uint32
 
 // stream takes one whole block or more; dst begins a cache line.
 //

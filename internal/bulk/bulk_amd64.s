@@ -8,6 +8,15 @@ TEXT ·extendedFeatures(SB), NOSPLIT, $0-4
 	MOVL CX, ret+0(FP)
 	RET
 
+// After the folds one block is left, at SP, with the same remainder as the whole: that goes to AX. CX is 0.
+#define REMAINDER \
+	XORL   AX, AX;         \
+last:                      \
+	CRC32Q (SP)(CX*8), AX; \
+	INCQ   CX;             \
+	CMPQ   CX, $16;        \
+	JB     last
+
 #define FOLD(at, sum) \
 	VPCLMULQDQ $0x00, Y4, sum, Y5;  \
 	VPCLMULQDQ $0x11, Y4, sum, sum; \
@@ -39,20 +48,64 @@ next:
 	SUBQ       $128, CX
 	JNZ        next
 
-	// One block is left, with the same remainder as the whole.
 	VMOVDQU Y0, (SP)
 	VMOVDQU Y1, 32(SP)
 	VMOVDQU Y2, 64(SP)
 	VMOVDQU Y3, 96(SP)
 	VZEROUPPER
-	XORL    AX, AX
+	REMAINDER
+	MOVL    AX, ret+32(FP)
+	RET
 
-last:
-	CRC32Q (SP)(CX*8), AX
-	INCQ   CX
-	CMPQ   CX, $16
-	JB     last
-	MOVL   AX, ret+32(FP)
+#define NARROW(at, sum) \
+	VPCLMULQDQ $0x00, X8, sum, X9;  \
+	VPCLMULQDQ $0x11, X8, sum, sum; \
+	VPXOR      at(SI), X9, X9;      \
+	VPXOR      X9, sum, sum
+
+// func foldNarrow(state uint32, p *byte, n int, factors *[2]uint64) uint32
+TEXT ·foldNarrow(SB), NOSPLIT, $128-36
+	MOVL    state+0(FP), AX
+	MOVQ    p+8(FP), SI
+	MOVQ    n+16(FP), CX
+	MOVQ    factors+24(FP), DX
+	VMOVDQU (DX), X8
+	VMOVD   AX, X0
+	VPXOR   (SI), X0, X0
+	VMOVDQU 16(SI), X1
+	VMOVDQU 32(SI), X2
+	VMOVDQU 48(SI), X3
+	VMOVDQU 64(SI), X4
+	VMOVDQU 80(SI), X5
+	VMOVDQU 96(SI), X6
+	VMOVDQU 112(SI), X7
+	SUBQ    $128, CX
+
+next:
+	ADDQ       $128, SI
+	PREFETCHT0 4096(SI)
+	PREFETCHT0 4160(SI)
+	NARROW(0, X0)
+	NARROW(16, X1)
+	NARROW(32, X2)
+	NARROW(48, X3)
+	NARROW(64, X4)
+	NARROW(80, X5)
+	NARROW(96, X6)
+	NARROW(112, X7)
+	SUBQ       $128, CX
+	JNZ        next
+
+	VMOVDQU X0, (SP)
+	VMOVDQU X1, 16(SP)
+	VMOVDQU X2, 32(SP)
+	VMOVDQU X3, 48(SP)
+	VMOVDQU X4, 64(SP)
+	VMOVDQU X5, 80(SP)
+	VMOVDQU X6, 96(SP)
+	VMOVDQU X7, 112(SP)
+	REMAINDER
+	MOVL    AX, ret+32(FP)
 	RET
 
 // func stream(dst, src *byte, n int)
