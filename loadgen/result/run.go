@@ -241,7 +241,8 @@ func (c *Cost) PerGB(bytes int64) float64 {
 type Machine struct {
 	Cores     int     `json:"cores"`
 	Busy      float64 `json:"busy_seconds"` // user, system and interrupts, of all cores
-	User      float64 `json:"user_seconds"` // of Busy
+	User      float64 `json:"user_seconds"` // of Busy, as the kernel's samples divide it
+	System    float64 `json:"system_seconds"`
 	Interrupt float64 `json:"interrupt_seconds"`
 	Steal     float64 `json:"steal_seconds"`   // the hypervisor gave to others
 	Foreign   float64 `json:"foreign_seconds"` // user time of others than the generator, and the broker if it is known
