@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"millrace/internal/bulk"
 	"millrace/protocol"
 	"millrace/segment/manifest"
 )
@@ -262,9 +263,8 @@ func checkBody(h *Header, b []byte) bool {
 		}
 		sum = crc32.Update(sum, castagnoli, b[:entryHeaderSize])
 		if !e.whole() {
-			sum = crc32.Update(sum, castagnoli, payload)
-		} else if crc32.Checksum(payload[batchFirst:], castagnoli) !=
-			binary.BigEndian.Uint32(payload[batchFirst-4:]) {
+			sum = bulk.CRC(sum, payload)
+		} else if bulk.CRC(0, payload[batchFirst:]) != binary.BigEndian.Uint32(payload[batchFirst-4:]) {
 			return false
 		}
 		b, placed = rest, behind
