@@ -17,11 +17,11 @@ last:                      \
 	CMPQ   CX, $16;        \
 	JB     last
 
-#define FOLD(at, sum) \
-	VPCLMULQDQ $0x00, Y4, sum, Y5;  \
-	VPCLMULQDQ $0x11, Y4, sum, sum; \
-	VPXOR      at(SI), Y5, Y5;      \
-	VPXOR      Y5, sum, sum
+#define FOLD(at, sum, by, spare) \
+	VPCLMULQDQ $0x00, by, sum, spare; \
+	VPCLMULQDQ $0x11, by, sum, sum;   \
+	VPXOR      at(SI), spare, spare;  \
+	VPXOR      spare, sum, sum
 
 // func fold(state uint32, p *byte, n int, factors *[2]uint64) uint32
 TEXT ·fold(SB), NOSPLIT, $128-36
@@ -41,10 +41,10 @@ next:
 	ADDQ       $128, SI
 	PREFETCHT0 4096(SI)
 	PREFETCHT0 4160(SI)
-	FOLD(0, Y0)
-	FOLD(32, Y1)
-	FOLD(64, Y2)
-	FOLD(96, Y3)
+	FOLD(0, Y0, Y4, Y5)
+	FOLD(32, Y1, Y4, Y5)
+	FOLD(64, Y2, Y4, Y5)
+	FOLD(96, Y3, Y4, Y5)
 	SUBQ       $128, CX
 	JNZ        next
 
@@ -56,12 +56,6 @@ next:
 	REMAINDER
 	MOVL    AX, ret+32(FP)
 	RET
-
-#define NARROW(at, sum) \
-	VPCLMULQDQ $0x00, X8, sum, X9;  \
-	VPCLMULQDQ $0x11, X8, sum, sum; \
-	VPXOR      at(SI), X9, X9;      \
-	VPXOR      X9, sum, sum
 
 // func foldNarrow(state uint32, p *byte, n int, factors *[2]uint64) uint32
 TEXT ·foldNarrow(SB), NOSPLIT, $128-36
@@ -85,14 +79,14 @@ next:
 	ADDQ       $128, SI
 	PREFETCHT0 4096(SI)
 	PREFETCHT0 4160(SI)
-	NARROW(0, X0)
-	NARROW(16, X1)
-	NARROW(32, X2)
-	NARROW(48, X3)
-	NARROW(64, X4)
-	NARROW(80, X5)
-	NARROW(96, X6)
-	NARROW(112, X7)
+	FOLD(0, X0, X8, X9)
+	FOLD(16, X1, X8, X9)
+	FOLD(32, X2, X8, X9)
+	FOLD(48, X3, X8, X9)
+	FOLD(64, X4, X8, X9)
+	FOLD(80, X5, X8, X9)
+	FOLD(96, X6, X8, X9)
+	FOLD(112, X7, X8, X9)
 	SUBQ       $128, CX
 	JNZ        next
 
