@@ -35,6 +35,10 @@ func Preemptible(work func()) {
 	work()
 }
 
+// Yield gives the processor to a thread that waits for it. Preemptible does not always: one that has lately had more
+// than its share is left waiting until a tick.
+func Yield() { _, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0) }
+
 // setSlice: thread 0 is the caller's, length 0 the usual one.
 func setSlice(thread int, length time.Duration) {
 	if attr, err := unix.SchedGetAttr(thread, 0); err == nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"millrace/internal/sched"
 	"millrace/loadgen/result"
 )
 
@@ -182,6 +183,7 @@ func (c *collector) emit(k int, from, to int64, r reading) {
 	for kind, h := range p.latencies {
 		if name := names[kind]; name != "" && h != nil && h.TotalCount() > 0 {
 			v.Latencies[name] = result.Observe(h)
+			sched.Yield()
 		}
 	}
 	v.Generator = r.generator.Since(c.generator)

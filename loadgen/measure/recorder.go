@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"millrace/internal/sched"
 	"millrace/loadgen/result"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -52,6 +53,7 @@ func (p *pile) add(o *pile) {
 			p.latencies[k] = result.NewHistogram()
 		}
 		p.latencies[k].Merge(h)
+		sched.Yield() // only the collector adds
 	}
 }
 

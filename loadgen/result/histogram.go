@@ -94,15 +94,6 @@ func (s *Summary) AtMost(q float64) (micros float64) {
 	return s.Max
 }
 
-// Encode writes a histogram as text: HdrHistogram V2, compressed, base64.
-func Encode(h *hdrhistogram.Histogram) string {
-	b, err := h.Encode(hdrhistogram.V2CompressedEncodingCookieBase)
-	if err != nil { // writes to memory only
-		panic(fmt.Sprintf("result: encoding a histogram: %v", err))
-	}
-	return string(b)
-}
-
 // Limits of what is taken for a histogram: 60 s in nanoseconds with three digits have 18 000
 // counts; a log of others may have more.
 const (
