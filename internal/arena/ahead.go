@@ -14,8 +14,8 @@ import (
 // slabs ready by Prepare, and the core takes them by Supply.
 
 const (
-	// aheadSlabs × slabSize is made ready at a time: 32 MiB.
-	aheadSlabs = 8
+	// aheadSlabs are made ready at a time, while fewer than aheadLeast are. Those stay when the pool has grown enough.
+	aheadSlabs, aheadLeast = 2, 3
 	// aheadFrom is how much a pool has mapped before it is taken for one that grows: a
 	// quiet broker stays small.
 	aheadFrom = 32 << 20
@@ -28,7 +28,7 @@ const (
 //
 //hot:noalloc
 func (p *Pool) Want() int {
-	if p.wanting || len(p.ready) >= aheadSlabs/2 || p.mapped < aheadFrom ||
+	if p.wanting || len(p.ready) >= aheadLeast || p.mapped < aheadFrom ||
 		p.mapped+aheadSlabs*slabSize > p.budget {
 		return 0
 	}
