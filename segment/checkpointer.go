@@ -31,7 +31,7 @@ type checkpointer struct {
 	replay  uint64
 	buf     []byte   // the piece being filled; the first begins with the header
 	parts   [][]byte // full ones
-	spare   [][]byte // those of the last lap: the next follows soon
+	spare   [][]byte // those of earlier laps: the next follows soon
 	logs    uint32
 	relies  uint64 // on this generation of the manifest: there was no newer when it began
 	done    bool   // one has completed in this opening
@@ -322,8 +322,8 @@ func (s *Shard) checkpointed(t *checkpointTask, v any) {
 	all := w.ended(lapEnd{w.number, w.replay})
 	s.shared.manifest.Checkpointed(s.core, all.number)
 	s.j.Recycle(all.replay)
-	if w.spare = nil; w.lap != manifest.Whole {
-		w.spare = w.parts
+	if w.spare = append(w.spare, w.parts...); w.lap == manifest.Whole {
+		w.spare = nil
 	}
 	w.state, w.parts = checkpointIdle, nil
 	clear(w.beside)

@@ -7,16 +7,19 @@ import (
 	"time"
 )
 
-func TestOnlyAHeapAtRestIsFreed(t *testing.T) {
+func TestOnlyRestingAndSlowHeapsAreFreed(t *testing.T) {
 	const mib = 1 << 20
 	before := heap{allocated: 500 * mib}
 	for name, c := range map[string]struct {
 		now  heap
 		want bool
 	}{
-		"after a burst":    {heap{500 * mib, 120 * mib, 60 * mib}, true},
-		"still allocating": {heap{502 * mib, 120 * mib, 60 * mib}, false},
-		"little to gain":   {heap{500 * mib, 70 * mib, 60 * mib}, false},
+		"after a burst":  {heap{500 * mib, 120 * mib, 60 * mib}, true},
+		"busy":           {heap{600 * mib, 120 * mib, 60 * mib}, false},
+		"slow and large": {heap{510 * mib, 80 * mib, 60 * mib}, true},
+		"slow and small": {heap{510 * mib, 40 * mib, 10 * mib}, false},
+		"slow and huge":  {heap{510 * mib, 900 * mib, 800 * mib}, false},
+		"little to gain": {heap{500 * mib, 70 * mib, 60 * mib}, false},
 	} {
 		if got := c.now.wasteful(before); got != c.want {
 			t.Errorf("%s: wasteful %v", name, got)
