@@ -243,6 +243,7 @@ func FuzzBatch(f *testing.F) {
 func FuzzRecords(f *testing.F) {
 	v := build(f, Options{}, someRecords(rand.New(rand.NewPCG(9, 8)), 4))
 	f.Add([]byte(v.RecordBytes()), int32(4))
+	f.Add([]byte(build(f, Options{}, alike(3, 2, 64, 1, 9)).RecordBytes()), int32(3))
 	f.Add([]byte{}, int32(-30))
 	f.Fuzz(func(t *testing.T, plain []byte, count int32) {
 		v := make(View, HeaderSize)

@@ -6,6 +6,12 @@ import "encoding/binary"
 // offset, no key, no value, no headers.
 const minRecord = 7
 
+// mostMisses is after how many records in a row without a like one behind them walk looks for no more.
+const mostMisses = 3
+
+// leastAlike is the shortest value whose length takes two bytes.
+const leastAlike = 64
+
 // span is what walk learns of a batch's records.
 type span struct {
 	earliest, latest int64 // ms relative to the batch's first time
@@ -23,12 +29,20 @@ func walk(b []byte, count int32) (s span, ok bool) {
 	if int64(count)*minRecord > int64(len(b)) {
 		return s, false
 	}
-	at := 0
-	for i := range uint(count) {
+	at, misses := 0, 0
+	for i := uint(0); i < uint(count); i++ {
 		end, time, keyless := walkShort(b, at, i)
 		if end == 0 {
 			if end, time, keyless = walkLong(b, at, i); end == 0 {
 				return s, false
+			}
+		} else if misses < mostMisses {
+			var n uint
+			// The next offset that is a multiple of 64 differs in more than its first byte.
+			if end, n = walkAlike(b, at, end, min(uint(count)-1, i|63)-i); n > 0 {
+				i, misses = i+n, 0
+			} else {
+				misses++
 			}
 		}
 		s.latest, s.earliest = max(s.latest, time), min(s.earliest, time)
@@ -93,6 +107,39 @@ func walkShort(b []byte, at int, i uint) (end int, time int64, keyless bool) {
 	}
 	return end, int64(t>>1) ^ -int64(t&1), key == 1
 }
+
+// walkAlike reads up to most records at b[at:] that are like the one before them, which begins at first and which
+// walkShort has taken: they have its attributes, its time and the length of its key, the next offsets, values of
+// 64 bytes to 8 KiB and no headers. So one comparison checks all that lies between a record's length and its key.
+func walkAlike(b []byte, first, at int, most uint) (end int, n uint) {
+	h, le := (*[16]byte)(b[first:]), binary.LittleEndian
+	delta := 4 + uint(h[3]>>7) // where in the record, if its length takes two bytes
+	key := delta + 1 + uint(h[delta]>>7)
+	if h[0] < 0x80 || h[key] >= 0x80 {
+		return at, 0
+	}
+	value := int(key) + 1 + int(h[key]>>1) // −1, for null, has no bytes
+	mask, step := uint64(1)<<(8*(key-1))-1, uint64(2)<<(8*(delta-2))
+	want := le.Uint64(h[2:]) & mask
+	lengths, last := uint(1<<32), uint(0) // of record and value, as they were last; where such a record's last byte is
+	for ; n < most && len(b)-at >= value+leastAlike; n++ {
+		r := b[at:]
+		if now := uint(le.Uint16(r)) | uint(le.Uint16(r[value:]))<<16; now != lengths {
+			lengths, last = now, 1+twoBytes(now&0xffff)
+			if now&0x8081_8081 != 0x0080_0080 || last != uint(value)+2+twoBytes(now>>16) {
+				break
+			}
+		}
+		if want += step; le.Uint64(r[2:10])&mask != want || last >= uint(len(r)) || r[last] != 0 {
+			break
+		}
+		at += int(last) + 1
+	}
+	return at, n
+}
+
+// twoBytes is the value of a varint of two bytes that is not negative, the first byte being the lower one of x.
+func twoBytes(x uint) uint { return x&0x7f>>1 | x>>8<<6 }
 
 // walkLong is walkShort for any record.
 //
