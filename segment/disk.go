@@ -112,7 +112,7 @@ func (op *opening) finishLog(l *Log) error {
 		}
 	}
 	s.dropSegments(l) // what a replayed start left behind, sealed by a later entry
-	if g := l.active(); g != nil && g.onDisk && g.end <= m.Start && !have[filepath.Base(g.path(partdir.Log))] {
+	if g := l.active(); g != nil && g.onDisk && g.end <= m.Start && !have[partdir.FileName(g.base, partdir.Log)] {
 		g.phase = phaseSealed // it was, by its age, when it was removed; no entry says so
 		s.dropSegments(l)
 	}
@@ -122,9 +122,9 @@ func (op *opening) finishLog(l *Log) error {
 			continue // a file of that name is of no use: nothing durable names it
 		}
 		for _, ending := range partdir.Endings {
-			wanted[filepath.Base(g.path(ending))] = true
+			wanted[partdir.FileName(g.base, ending)] = true
 		}
-		if !have[filepath.Base(g.path(partdir.Log))] {
+		if !have[partdir.FileName(g.base, partdir.Log)] {
 			return manifest.Corrupt(g.path(partdir.Log), 0, "missing")
 		}
 		if err := checkSize(files, g); err != nil {

@@ -25,17 +25,20 @@ type replayer struct {
 
 	progress *recovery.Progress
 	op       *opening
+	slabs    chan [][]byte // nil: none are on their way
 }
 
 // run replays chains in the order of openings.
 func (r *replayer) run(all []journal.Chain) error {
 	in := journal.Replay{FS: r.fs, Directory: r.s.o.Directory, Wants: r.wants, Apply: r.apply}
 	defer in.Close()
+	defer r.takeSlabs()
 	for _, c := range all {
 		for i := range c.Commits {
 			if int(c.Commits[i].Cores) == r.s.cores && c.Journal.Core() != r.s.core {
 				continue // none of its entries is ours
 			}
+			r.prepareMemory()
 			if err := in.Commit(&c.Commits[i]); err != nil {
 				return err
 			}
@@ -45,6 +48,29 @@ func (r *replayer) run(all []journal.Chain) error {
 	}
 	r.dropped += in.Torn
 	return nil
+}
+
+// prepareMemory leaves the first touch of memory to another thread, as a core does: it is a third of a replay.
+func (r *replayer) prepareMemory() {
+	if r.s.o.Serial {
+		return
+	}
+	if len(r.slabs) > 0 {
+		r.takeSlabs()
+	}
+	if n := r.s.pool.Want(); n > 0 {
+		slabs := make(chan [][]byte, 1)
+		r.slabs = slabs
+		go func() { slabs <- arena.Prepare(n) }()
+	}
+}
+
+// takeSlabs waits for those that are on their way.
+func (r *replayer) takeSlabs() {
+	if r.slabs != nil {
+		r.s.pool.Supply(<-r.slabs)
+		r.slabs = nil
+	}
 }
 
 // wants says whether an entry is of a log of this core.

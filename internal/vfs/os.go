@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"sort"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -88,15 +87,11 @@ func (osFS) Rename(from, to string) error { return os.Rename(from, to) }
 
 // List returns the names in dir, sorted.
 func (osFS) List(dir string) ([]string, error) {
-	f, err := os.Open(dir)
-	if err != nil {
-		return nil, err
+	entries, err := os.ReadDir(dir) // half the system calls of Open, which offers the directory to the poller
+	names := make([]string, len(entries))
+	for i, e := range entries {
+		names[i] = e.Name()
 	}
-	names, err := f.Readdirnames(-1)
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	sort.Strings(names)
 	return names, err
 }
 

@@ -45,8 +45,11 @@ func Path(dir, topic string, partition int32) string {
 
 // File is a file of the segment with that base offset.
 func File(dir string, base int64, ending string) string {
-	return filepath.Join(dir, fmt.Sprintf("%020d%s", base, ending))
+	return filepath.Join(dir, FileName(base, ending))
 }
+
+// FileName is the same without its directory.
+func FileName(base int64, ending string) string { return fmt.Sprintf("%020d%s", base, ending) }
 
 // BaseOf is the base offset in the name of a segment's file, of any ending. False: it is none.
 func BaseOf(name string) (int64, bool) {
