@@ -55,8 +55,6 @@ func defaultCores() int {
 
 // ballast is never touched, and lets so much more garbage gather between two collections: with a heap of a few
 // megabytes, requests of groups would bring one about many times a second.
-//
-//lint:ignore U1000 it is there to be counted
 var ballast []byte
 
 // tune prepares the Go runtime. Threads of cores keep a P each, and two more are needed:
