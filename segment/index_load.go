@@ -1,8 +1,6 @@
 package segment
 
 import (
-	"path/filepath"
-
 	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/segment/beside"
@@ -14,7 +12,7 @@ import (
 func (rd *reader) loaded(g *seg, res *beside.Loaded) {
 	for _, err := range res.Broken {
 		rd.log.Warn("a file is damaged or lost: what stands beside the log is built anew from it",
-			"err", err, "log", filepath.Base(g.path(partdir.Log)))
+			"err", err, "log", partdir.FileName(g.base, partdir.Log))
 	}
 	if !g.gone && !g.log.dropped {
 		g.side.Mended(res)

@@ -28,6 +28,7 @@ import (
 
 	"millrace/bench/process"
 	"millrace/bench/workspace"
+	"millrace/internal/sched"
 	"millrace/loadgen/result"
 	"millrace/test/pki"
 )
@@ -50,7 +51,7 @@ func main() {
 	flag.Parse()
 	workspace.Main(func(ctx context.Context) error {
 		for *awake && ctx.Err() == nil {
-			_, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0)
+			sched.Yield()
 		}
 		chosen := slices.DeleteFunc(attacks, func(a attack) bool {
 			return *only != "" && !slices.Contains(strings.Split(*only, ","), a.name)
