@@ -235,7 +235,7 @@ func (c *Experiment) shortOf(l *Load) []string {
 func (c *Experiment) count(l *Load, p pair) (n int) {
 	for round := range c.Rounds + c.MaxRepeats {
 		ours, theirs := c.Store.Find(l.Name, p.ours, round), c.Store.Find(l.Name, p.theirs, round)
-		if ours != nil && theirs != nil && ours.counts(false) && theirs.counts(false) {
+		if ours != nil && theirs != nil && ours.counts() && theirs.counts() {
 			n++
 		}
 	}

@@ -59,7 +59,7 @@ func (c *Experiment) Judge() *view.Campaign {
 				continue
 			}
 			for _, a := range l.Figures {
-				if row, any := c.judge(l, ours, a); any {
+				if row, ok := c.judge(l, ours, a); ok {
 					out.Rows = append(out.Rows, row)
 				}
 			}
@@ -91,17 +91,17 @@ func (c *Experiment) judge(l *Load, ours *Variant, a Asked) (view.Row, bool) {
 		row.Load += " · " + ours.Tag
 	}
 	v := view.NewValue(ours.Of, c.values(l, f, ours.Name))
-	any := v.Runs > 0
+	measured := v.Runs > 0
 	row.Values = append(row.Values, v)
 	remarks := []string{}
 	if l.Remark != "" {
 		remarks = append(remarks, l.Remark)
 	}
 	word := map[bool]string{true: "met", false: "MISSED"}
-	if a.Most > 0 && any {
+	if a.Most > 0 && measured {
 		remarks = append(remarks, fmt.Sprintf("asked ≤ %s: %s", row.Show(a.Most), word[v.Median <= a.Most]))
 	}
-	if a.Least > 0 && any {
+	if a.Least > 0 && measured {
 		remarks = append(remarks, fmt.Sprintf("asked ≥ %s: %s", row.Show(a.Least), word[v.Median >= a.Least]))
 	}
 	if c.keeps(l) {
@@ -130,7 +130,7 @@ func (c *Experiment) judge(l *Load, ours *Variant, a Asked) (view.Row, bool) {
 		remarks = append(remarks, fmt.Sprintf("%.0f %% of the host's limit", share*100))
 	}
 	row.Remark = strings.Join(remarks, "; ")
-	return row, any
+	return row, measured || late > 0
 }
 
 // title is a load's with its number, if it has one.
@@ -151,17 +151,20 @@ func (c *Experiment) keeps(l *Load) bool {
 	}
 	all := pairs(c.variants, l)
 	if len(all) == 0 {
-		counts := func(s *Sample) bool { return s.Load == l.Name && s.counts(false) }
+		counts := func(s *Sample) bool { return s.Load == l.Name && s.counts() }
 		return !slices.ContainsFunc(c.Store.Samples, counts)
 	}
 	return !slices.ContainsFunc(all, func(p pair) bool { return c.count(l, p) > 0 })
 }
 
+// void says that a figure of a run is the generator's own. It does not count where disturbed ones do (C4).
+func (c *Experiment) void(f *Figure, s *Sample) bool { return f.Latency && s.Void() != "" && !c.Keep }
+
 // values of a figure in the runs that count.
 func (c *Experiment) values(l *Load, f *Figure, variant string) (out []float64) {
 	for round := range c.Rounds + c.MaxRepeats {
 		s := c.Store.Find(l.Name, variant, round)
-		if s == nil || !s.counts(f.Latency) && !(c.keeps(l) && s.Failed == "") {
+		if s == nil || s.Failed != "" || s.Disturbed != "" && !c.keeps(l) || c.void(f, s) {
 			continue
 		}
 		if v := f.Of(s); v > 0 {
@@ -183,7 +186,7 @@ func (c *Experiment) ratio(l *Load, f *Figure, ours string, theirs *Variant) (r 
 		case x.Disturbed+y.Disturbed != "" && !keep:
 			disturbed++
 			continue
-		case f.Latency && x.Void()+y.Void() != "" && !keep:
+		case c.void(f, x) || c.void(f, y):
 			late++
 			continue
 		}

@@ -38,9 +38,7 @@ func (s *Sample) Behind() bool {
 }
 
 // counts says whether the sample may be half of a pair (C4).
-func (s *Sample) counts(latency bool) bool {
-	return s.Failed == "" && s.Disturbed == "" && !(latency && s.Void() != "")
-}
+func (s *Sample) counts() bool { return s.Failed == "" && s.Disturbed == "" }
 
 const (
 	mostForeign = 0.05 // of a core
