@@ -285,7 +285,9 @@ func (c *Experiment) inSequence(ctx context.Context, l *Load, round int, order [
 		}
 		c.row(l, s)
 		all = append(all, s)
-		workspace.Rest(ctx, c.Settle, c.Patience)
+		if c.Patience > 0 {
+			workspace.Rest(ctx, c.Settle, c.Patience)
+		}
 	}
 	return all, nil
 }

@@ -76,7 +76,7 @@ type Plan struct {
 	Warmup      time.Duration // of each run
 	WarmJVM     time.Duration
 	Settle      time.Duration // between runs, before the disks are looked at
-	Patience    time.Duration // with disks that do not come to rest
+	Patience    time.Duration // with disks that do not come to rest; 0: a round does not wait for them
 	Budget      time.Duration // 0: as long as it takes
 	Rows        []int         // only these; all when empty
 	Only        []string      // only loads of these names; all when empty
