@@ -123,7 +123,11 @@ func (s *Shard) beginCheckpoint() {
 	if w.lap = w.lap%manifest.Laps + 1; !s.inLaps() || w.first || w.final {
 		w.lap, w.owed = manifest.Whole, 0
 	} else {
-		w.owed -= min(w.owed, 1)
+		if w.owed > 0 {
+			w.owed--
+		} else {
+			s.spaceLaps()
+		}
 		total, _ := s.j.Size()
 		w.room = min(max(w.room-total/keptBack, 0), total/lapPart)
 	}
@@ -322,8 +326,9 @@ func (s *Shard) checkpointed(t *checkpointTask, v any) {
 	all := w.ended(lapEnd{w.number, w.replay})
 	s.shared.manifest.Checkpointed(s.core, all.number)
 	s.j.Recycle(all.replay)
-	if w.spare = append(w.spare, w.parts...); w.lap == manifest.Whole {
-		w.spare = nil
+	w.spare, w.rested = append(w.spare, w.parts...), s.now.Mono.Add(s.now.Mono.Sub(w.begun))
+	if w.lap == manifest.Whole {
+		w.spare, w.rested = nil, 0
 	}
 	w.state, w.parts = checkpointIdle, nil
 	clear(w.beside)

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"millrace/internal/clock"
 	"millrace/internal/mutant"
 	"millrace/segment/manifest"
 )
@@ -16,6 +17,7 @@ type laps struct {
 	last      [manifest.Laps]lapEnd // the newest durable one that has the logs of each
 	files     bool                  // there are some of laps
 	owed      uint8                 // laps that are wanted though the journal has room
+	rested    clock.Instant         // when the disk has been without one for as long as the last one took
 }
 
 type lapEnd struct{ number, replay uint64 }
@@ -45,6 +47,14 @@ func (s *Shard) lapDue() bool {
 	total, used := s.j.Size()
 	gone := int64(s.j.Committed() - s.checkpoint.committed)
 	return used > 0 && (gone >= total/lapPart || s.j.Exhausted() || s.nearlyFull())
+}
+
+// spaceLaps is called when one begins for the journal's sake. Most of a lap's work is for each log, however little that
+// has: where they take more than half of the time, a longer journal leaves more of the disk to producers.
+func (s *Shard) spaceLaps() {
+	if s.now.Mono < s.checkpoint.rested {
+		s.j.Extend()
+	}
 }
 
 // nearlyFull says that producers will soon have to wait for the journal.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"testing"
+	"time"
 
 	"millrace/protocol"
 	"millrace/segment/manifest"
@@ -90,6 +91,28 @@ func TestLapsWriteEachLogLessOften(t *testing.T) {
 		t.Errorf("a round for %.0f bytes of a journal of %d", each, total)
 	}
 	r.stop()
+}
+
+// The same bytes, and laps that end in as many turns: only the clock says whether the disk has time for them.
+func TestJournalGrowsWhereLapsTakeMostOfTheTime(t *testing.T) {
+	for _, busy := range []bool{false, true} {
+		r := newLapRig(t)
+		r.o.JournalMax = 64 << 20
+		r.stop()
+		r.open()
+		r.write(func(w *checkpointer) bool {
+			if busy == (w.state != checkpointIdle) {
+				r.now.Mono = r.now.Mono.Add(100 * time.Millisecond)
+			}
+			return w.number >= 40
+		})
+		total, _ := r.shards[0].j.Size()
+		if grown := total == r.o.JournalMax; grown != busy {
+			t.Errorf("busy %v: a journal of %d bytes", busy, total)
+		}
+		r.check()
+		r.stop()
+	}
 }
 
 func TestStartBetweenLaps(t *testing.T) {

@@ -27,6 +27,7 @@ type ring struct {
 	making   making
 	retryAt  clock.Instant // of making, after an error
 	want     int64         // the largest request that had to wait for room
+	extend   bool          // one more file is wanted, though there is room
 	numbered uint64        // files that were made
 }
 
@@ -208,6 +209,9 @@ func (j *Journal) Make(stop, laps bool) func() Made {
 	return func() Made { return f.make(o, at, n) }
 }
 
+// Extend asks for one more file, as far as Max allows.
+func (j *Journal) Extend() { j.extend = true }
+
 // grow begins a file if one is needed and there may be more.
 func (j *Journal) grow(laps bool) bool {
 	limit := max(j.o.Max, 2*j.want+4*int64(len(j.gather.mem)))
@@ -216,9 +220,10 @@ func (j *Journal) grow(laps bool) bool {
 	}
 	short := len(j.free) == 0 && (j.cur == nil || j.now.Sub(j.cur.begun) < quickFill ||
 		j.cur.left() < j.cur.size/2)
-	if !short && j.want <= j.Room() {
+	if !short && !j.extend && j.want <= j.Room() {
 		return false
 	}
+	j.extend = false
 	size := min(j.total/2, maxGrowth)
 	if laps {
 		size = min(size, j.o.Max/lapFiles)
