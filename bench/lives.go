@@ -55,13 +55,9 @@ func least(figure string, v float64) record.Asked { return record.Asked{Figure: 
 var both = []string{durable, before, kafkaPlain}
 
 func (b *brokers) partitionLoads() []*record.Load {
-	spread := alone(0, "spread", "100 B × 64 per batch, 4 × 32 in flight, over "+manyTitle,
-		"bin/loadgen run bench/scenarios/"+shortFile+" --only spread --partitions 10000", []string{durable, before},
-		b.spread, goal(record.Bytes), least(record.SpreadShare, 0.8), goal(record.P99),
-		most(record.Resident, 512<<20))
-	spread.Length = 25 * time.Second // some ten times what the journals hold
 	return []*record.Load{
-		spread,
+		b.spreadLoad("spread", "", "2GB", most(record.Resident, 512<<20)),
+		b.spreadLoad("spread-long", "journal.max.bytes=1073741824", "4GB", goal(record.Resident)),
 		b.upkeepLoad(),
 		b.backlog("backlog", manyTitle, "5000"),
 		b.backlog("backlog-1000", "1 000 partitions, 1 MB an answer,", "500", "--fetch-bytes", "1MiB"),
@@ -93,8 +89,8 @@ func (b *brokers) keep(v *record.Variant, dir string) (n *procctl.Node, fresh bo
 	return n, fresh
 }
 
-// node makes a broker of a variant's kind with a new directory.
-func (b *brokers) node(v *record.Variant, dir string) *procctl.Node {
+// node makes a broker of a variant's kind with a new directory. args are for one of ours.
+func (b *brokers) node(v *record.Variant, dir string, args ...string) *procctl.Node {
 	dir = filepath.Join(b.plan.Work, dir+"-"+v.Name)
 	program := b.plan.Millrace()
 	switch v.Name {
@@ -105,7 +101,7 @@ func (b *brokers) node(v *record.Variant, dir string) *procctl.Node {
 	case before:
 		program = os.Getenv("BEFORE")
 	}
-	return procctl.Millrace(program, dir, v.Name, b.serve("")...)
+	return procctl.Millrace(program, dir, v.Name, b.serve("", args...)...)
 }
 
 const settleMemory = 5 * time.Second // after which an idle broker's figures are taken
@@ -228,29 +224,49 @@ func rateShare(x, of *record.Sample) float64 {
 	return rate.Of(x) / rate.Of(of)
 }
 
-// spread: batches over 8 partitions, and then over 10 000, which would hold the 8 back if they were there already.
-// Before each as much is written as makes the files and lets the journal grow.
-func (b *brokers) spread(ctx context.Context, c *record.Experiment, l *record.Load, v *record.Variant,
-	round int) (*record.Sample, error) {
-	p, err := b.begin(ctx, c, v, fmt.Sprintf("spread-%d", round))
-	defer discard(p.n)
-	if err != nil {
+// spreadLoad puts batches on 8 partitions, and then on 10 000, which would hold the 8 back if they were there already.
+// Before that so much is written as makes the files and lets the journal grow. At last the broker is killed: what a
+// longer journal gains in the rate it costs in memory and in that start.
+func (b *brokers) spreadLoad(name, setting, warm string, resident record.Asked) *record.Load {
+	title := "100 B × 64 per batch, 4 × 32 in flight, over " + manyTitle
+	var args []string
+	if setting != "" {
+		title, args = title+", "+setting, []string{"--set", setting}
+	}
+	measure := func(ctx context.Context, c *record.Experiment, l *record.Load, v *record.Variant, round int) (
+		*record.Sample, error) {
+		p := &phases{c, b.node(v, fmt.Sprintf("%s-%d", name, round), args...), &record.Sample{}}
+		defer discard(p.n)
+		if _, err := p.n.Start(ctx, procctl.Answers); err != nil {
+			return nil, err
+		}
+		few, err := p.over(ctx, l, "8", "1GB")
+		if err != nil {
+			return nil, err
+		}
+		many, err := p.over(ctx, l, "10000", warm)
+		if err != nil {
+			return nil, err
+		}
+		many.Figures = map[string]float64{record.SpreadShare: rateShare(many, few)}
+		many.Disturb(few.Disturbed)
+		p.n.Kill()
+		return many, timedStart(ctx, p.n, procctl.Serves("over-10000", 9999), many, record.StartKilled)
+	}
+	l := alone(0, name, title, "bin/loadgen run bench/scenarios/"+shortFile+" --only spread --partitions 10000",
+		[]string{durable, before}, measure, goal(record.Bytes), least(record.SpreadShare, 0.8), goal(record.P99),
+		resident, goal(record.StartKilled))
+	l.Length = 25 * time.Second // some ten times what the journals hold
+	return l
+}
+
+// over measures batches over so many partitions, when so much has been written to them.
+func (p *phases) over(ctx context.Context, l *record.Load, partitions, warm string) (*record.Sample, error) {
+	topic := []string{"--topic", "over-" + partitions, "--partitions", partitions}
+	if _, err := p.run(ctx, "spread", append(topic, "--max-bytes", warm, "--duration", "5m")...); err != nil {
 		return nil, err
 	}
-	var over [2]*record.Sample
-	for i, partitions := range []string{"8", "10000"} {
-		topic := []string{"--topic", "over-" + partitions, "--partitions", partitions}
-		if _, err := p.run(ctx, "spread", append(topic, "--max-bytes", "1GB", "--duration", "5m")...); err != nil {
-			return nil, err
-		}
-		if over[i], err = p.run(ctx, "spread", append(topic, "--duration", c.For(l).String())...); err != nil {
-			return nil, err
-		}
-	}
-	few, many := over[0], over[1]
-	many.Figures = map[string]float64{record.SpreadShare: rateShare(many, few)}
-	many.Disturb(few.Disturbed)
-	return many, nil
+	return p.run(ctx, "spread", append(topic, "--duration", p.c.For(l).String())...)
 }
 
 // huge: ten times as many, idle.
