@@ -224,51 +224,6 @@ func rateShare(x, of *record.Sample) float64 {
 	return rate.Of(x) / rate.Of(of)
 }
 
-// spreadLoad puts batches on 8 partitions, and then on 10 000, which would hold the 8 back if they were there already.
-// Before that so much is written as makes the files and lets the journal grow. At last the broker is killed: what a
-// longer journal gains in the rate it costs in memory and in that start.
-func (b *brokers) spreadLoad(name, setting, warm string, resident record.Asked) *record.Load {
-	title := "100 B × 64 per batch, 4 × 32 in flight, over " + manyTitle
-	var args []string
-	if setting != "" {
-		title, args = title+", "+setting, []string{"--set", setting}
-	}
-	measure := func(ctx context.Context, c *record.Experiment, l *record.Load, v *record.Variant, round int) (
-		*record.Sample, error) {
-		p := &phases{c, b.node(v, fmt.Sprintf("%s-%d", name, round), args...), &record.Sample{}}
-		defer discard(p.n)
-		if _, err := p.n.Start(ctx, procctl.Answers); err != nil {
-			return nil, err
-		}
-		few, err := p.over(ctx, l, "8", "1GB")
-		if err != nil {
-			return nil, err
-		}
-		many, err := p.over(ctx, l, "10000", warm)
-		if err != nil {
-			return nil, err
-		}
-		many.Figures = map[string]float64{record.SpreadShare: rateShare(many, few)}
-		many.Disturb(few.Disturbed)
-		p.n.Kill()
-		return many, timedStart(ctx, p.n, procctl.Serves("over-10000", 9999), many, record.StartKilled)
-	}
-	l := alone(0, name, title, "bin/loadgen run bench/scenarios/"+shortFile+" --only spread --partitions 10000",
-		[]string{durable, before}, measure, goal(record.Bytes), least(record.SpreadShare, 0.8), goal(record.P99),
-		resident, goal(record.StartKilled))
-	l.Length = 25 * time.Second // some ten times what the journals hold
-	return l
-}
-
-// over measures batches over so many partitions, when so much has been written to them.
-func (p *phases) over(ctx context.Context, l *record.Load, partitions, warm string) (*record.Sample, error) {
-	topic := []string{"--topic", "over-" + partitions, "--partitions", partitions}
-	if _, err := p.run(ctx, "spread", append(topic, "--max-bytes", warm, "--duration", "5m")...); err != nil {
-		return nil, err
-	}
-	return p.run(ctx, "spread", append(topic, "--duration", p.c.For(l).String())...)
-}
-
 // huge: ten times as many, idle.
 func (b *brokers) huge(ctx context.Context, c *record.Experiment, _ *record.Load, v *record.Variant,
 	round int) (*record.Sample, error) {
