@@ -107,7 +107,7 @@ func (c *Experiment) judge(l *Load, ours *Variant, a Asked) (view.Row, bool) {
 	if c.keeps(l) {
 		remarks = append(remarks, "every run was disturbed")
 	}
-	late := 0
+	late := c.voided(l, f, ours.Name)
 	for _, theirs := range ours.rivals(c.variants, l) {
 		value := view.NewValue(theirs.Of, c.values(l, f, theirs.Name))
 		row.Values = append(row.Values, value)
@@ -159,6 +159,16 @@ func (c *Experiment) keeps(l *Load) bool {
 
 // void says that a figure of a run is the generator's own. It does not count where disturbed ones do (C4).
 func (c *Experiment) void(f *Figure, s *Sample) bool { return f.Latency && s.Void() != "" && !c.Keep }
+
+// voided is how many runs of a variant that holds for.
+func (c *Experiment) voided(l *Load, f *Figure, variant string) (n int) {
+	for _, s := range c.Store.Samples {
+		if s.Load == l.Name && s.Variant == variant && c.void(f, s) {
+			n++
+		}
+	}
+	return n
+}
 
 // values of a figure in the runs that count.
 func (c *Experiment) values(l *Load, f *Figure, variant string) (out []float64) {

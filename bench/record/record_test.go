@@ -147,30 +147,32 @@ func TestWhatDoesNotCountIsRepeated(t *testing.T) {
 // A short plan makes do with disturbed runs where it has no others, but not with those of a late generator: the
 // row stays, and says so.
 func TestVoidRunsMeetNoGoal(t *testing.T) {
-	c := testExperiment(t, 3, 0, []string{"a", "b"}, func(variant string, _ int) *Sample {
-		s := sample(1000, 0.1, 100)
-		s.Disturbed = "the hypervisor took 5 %"
-		if variant == "a" {
-			s.Run.Void = "late"
+	for _, variants := range [][]string{{"a", "b"}, {"a"}} {
+		c := testExperiment(t, 3, 0, variants, func(variant string, _ int) *Sample {
+			s := sample(1000, 0.1, 100)
+			s.Disturbed = "the hypervisor took 5 %"
+			if variant == "a" {
+				s.Run.Void = "late"
+			}
+			return s
+		})
+		c.Short = true
+		if err := c.measured(t.Context()); err != nil {
+			t.Fatal(err)
 		}
-		return s
-	})
-	c.Short = true
-	if err := c.measured(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	rows := c.Judge().Rows
-	if len(rows) != 3 {
-		t.Fatal(rows)
-	}
-	for _, row := range rows {
-		want, late := 3, row.Figure == P99
-		if late {
-			want = 0
+		rows := c.Judge().Rows
+		if len(rows) != 3 {
+			t.Fatal(variants, rows)
 		}
-		if len(row.Ratios[0].Pairs) != want || row.Values[0].Runs != want ||
-			strings.Contains(row.Remark, "generator late in 3") != late {
-			t.Errorf("%+v", row)
+		for _, row := range rows {
+			want, late := 3, row.Figure == P99
+			if late {
+				want = 0
+			}
+			if len(variants) > 1 && len(row.Ratios[0].Pairs) != want || row.Values[0].Runs != want ||
+				strings.Contains(row.Remark, "generator late in 3") != late {
+				t.Errorf("%v: %+v", variants, row)
+			}
 		}
 	}
 }
