@@ -44,7 +44,7 @@ func with(l *record.Load, change func(*record.Load)) *record.Load {
 // under gives a load a rate by what a variant has reached under another.
 func under(l *record.Load, file, only, of, variant string, share float64) *record.Load {
 	s := record.Scenario{File: file, Only: only, Rate: &record.RateOf{Load: of, Variant: variant, Share: share}}
-	l.Command, l.Measure = s.Command(), s.Measure
+	l.Command, l.Measure, l.Needs = s.Command(), s.Measure, of
 	return l
 }
 

@@ -54,7 +54,7 @@ func NewExperiment(ctx context.Context, p *Plan, variants []*Variant, loads []*L
 		l.Variants = slices.DeleteFunc(slices.Clone(l.Variants), func(name string) bool {
 			return !slices.ContainsFunc(variants, func(v *Variant) bool { return v.Name == name })
 		})
-		if c.Has(l) && len(l.Variants) > 0 {
+		if c.takes(l, loads) && len(l.Variants) > 0 {
 			c.loads = append(c.loads, l)
 			for _, name := range l.Variants {
 				used[name] = true

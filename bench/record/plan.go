@@ -51,6 +51,7 @@ type Load struct {
 	Figures  []Asked
 	Command  string // as it can be typed, without addresses
 	Remark   string
+	Needs    string // name of the load whose figures give it its rate; "": none
 
 	Alone       bool          // it starts its own brokers: the variants' do not run meanwhile
 	Interleaved bool          // its variants are measured in the same seconds: interleave.go
@@ -202,6 +203,11 @@ func (p *Plan) Has(l *Load) bool {
 	}
 	// Loads that were asked for by row or name are measured in every set, short plans always whole.
 	return p.Short || len(p.Rows)+len(p.Only) > 0 || slices.Index(order, l.Set) <= slices.Index(order, p.Set)
+}
+
+// takes says whether a load is part of the plan, or needed by one that is.
+func (p *Plan) takes(l *Load, all []*Load) bool {
+	return p.Has(l) || slices.ContainsFunc(all, func(x *Load) bool { return x.Needs == l.Name && p.Has(x) })
 }
 
 // For is how long a load is measured.

@@ -244,6 +244,22 @@ func TestRoundThatWasCutShort(t *testing.T) {
 	}
 }
 
+func TestALoadBringsTheOneThatGivesItsRate(t *testing.T) {
+	all := []*Load{{Name: "batch"}, {Name: "large"}, {Name: "half", Needs: "batch"}}
+	for only, want := range map[string]string{"half": "batch half", "batch": "batch", "large": "large"} {
+		p := &Plan{Only: []string{only}}
+		var got []string
+		for _, l := range all {
+			if p.takes(l, all) {
+				got = append(got, l.Name)
+			}
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("ONLY=%s takes %v", only, got)
+		}
+	}
+}
+
 func TestBudget(t *testing.T) {
 	c := testExperiment(t, 3, 0, []string{"a", "b"}, func(string, int) *Sample { return sample(1, 1, 1) })
 	c.Budget = time.Second // less than a round's plan
