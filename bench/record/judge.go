@@ -107,7 +107,7 @@ func (c *Experiment) judge(l *Load, ours *Variant, a Asked) (view.Row, bool) {
 	if c.keeps(l) {
 		remarks = append(remarks, "every run was disturbed")
 	}
-	late := c.voided(l, f, ours.Name)
+	late := c.countRuns(l, ours.Name, func(s *Sample) bool { return c.void(f, s) })
 	for _, theirs := range ours.rivals(c.variants, l) {
 		value := view.NewValue(theirs.Of, c.values(l, f, theirs.Name))
 		row.Values = append(row.Values, value)
@@ -119,7 +119,7 @@ func (c *Experiment) judge(l *Load, ours *Variant, a Asked) (view.Row, bool) {
 		late = max(late, voided)
 	}
 	for _, s := range c.variants {
-		if n := c.behind(l, s.Name); n > 0 {
+		if n := c.countRuns(l, s.Name, (*Sample).Behind); n > 0 {
 			remarks = append(remarks, fmt.Sprintf("%s did not keep up in %d", s.Name, n))
 		}
 	}
@@ -159,16 +159,6 @@ func (c *Experiment) keeps(l *Load) bool {
 
 // void says that a figure of a run is the generator's own. It does not count where disturbed ones do (C4).
 func (c *Experiment) void(f *Figure, s *Sample) bool { return f.Latency && s.Void() != "" && !c.Keep }
-
-// voided is how many runs of a variant that holds for.
-func (c *Experiment) voided(l *Load, f *Figure, variant string) (n int) {
-	for _, s := range c.Store.Samples {
-		if s.Load == l.Name && s.Variant == variant && c.void(f, s) {
-			n++
-		}
-	}
-	return n
-}
 
 // values of a figure in the runs that count.
 func (c *Experiment) values(l *Load, f *Figure, variant string) (out []float64) {
@@ -213,10 +203,10 @@ func (c *Experiment) ratio(l *Load, f *Figure, ours string, theirs *Variant) (r 
 	return r, late
 }
 
-// behind is in how many runs a variant did not answer what was due in the time.
-func (c *Experiment) behind(l *Load, variant string) (n int) {
+// countRuns is for how many runs of a load on a variant something holds.
+func (c *Experiment) countRuns(l *Load, variant string, holds func(*Sample) bool) (n int) {
 	for _, s := range c.Store.Samples {
-		if s.Load == l.Name && s.Variant == variant && s.Behind() {
+		if s.Load == l.Name && s.Variant == variant && holds(s) {
 			n++
 		}
 	}
