@@ -3,6 +3,7 @@ package measure
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"millrace/internal/sched"
@@ -15,7 +16,8 @@ type collector struct {
 	warm, cur   pile   // of the running interval: the warm-up's and the measurement's
 	before      Counts // of all the warm-up
 	total       pile
-	gauges      []gauge // by recorder
+	gauges      []gauge  // by recorder
+	ahead       []*sheet // by recorder: one that was handed over for a later interval than the running one
 	intervals   []result.Interval
 	broker      result.Usage // at the last border
 	generator   result.Usage
@@ -34,7 +36,7 @@ type reading struct {
 }
 
 func newCollector(m *Measurement) *collector {
-	c := &collector{m: m, gauges: make([]gauge, len(m.recorders))}
+	c := &collector{m: m, gauges: make([]gauge, len(m.recorders)), ahead: make([]*sheet, len(m.recorders))}
 	c.first = c.read()
 	c.readWork(&c.first)
 	c.last = c.first
@@ -94,11 +96,11 @@ func (c *collector) sleepUntilClosed(from, end int64, k int) {
 	r := c.read()
 	c.readWork(&r)
 	for !c.whole(int64(k) + 1<<40) {
-		c.gather()
+		c.gather(math.MaxInt)
 		time.Sleep(time.Millisecond)
 		c.turn()
 	}
-	c.gather()
+	c.gather(math.MaxInt)
 	if end <= c.m.start { // it never came to the measurement
 		c.first, c.last = r, r
 		result.Add(&c.before, &c.warm.counts)
@@ -129,7 +131,7 @@ func (c *collector) await(k int) {
 	for deadline := time.Now().Add(patience); !c.whole(int64(k)+1) && time.Now().Before(deadline); {
 		time.Sleep(time.Millisecond)
 	}
-	c.gather()
+	c.gather(k)
 }
 
 func (c *collector) turn() {
@@ -148,22 +150,25 @@ func (c *collector) whole(below int64) bool {
 	return true
 }
 
-// gather adds up what has been handed over.
-func (c *collector) gather() {
+// gather adds up what has been handed over for the intervals up to k. A collector that is late finds more (M2).
+func (c *collector) gather(k int) {
 	for i, r := range c.m.recorders {
-		for more := true; more; {
-			select {
-			case s := <-r.full:
-				c.gauges[i] = gauge{s.inFlight, s.lag}
-				if s.index < c.m.warmups {
-					c.warm.add(&s.pile)
-				} else {
-					c.cur.add(&s.pile)
-				}
-				r.free <- s
-			default:
-				more = false
+		for c.ahead[i] != nil || len(r.full) > 0 {
+			if c.ahead[i] == nil {
+				c.ahead[i] = <-r.full
 			}
+			s := c.ahead[i]
+			if s.index > k {
+				break
+			}
+			c.gauges[i] = gauge{s.inFlight, s.lag}
+			if s.index < c.m.warmups {
+				c.warm.add(&s.pile)
+			} else {
+				c.cur.add(&s.pile)
+			}
+			c.ahead[i] = nil
+			r.free <- s
 		}
 	}
 }

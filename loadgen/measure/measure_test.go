@@ -121,9 +121,52 @@ func TestDrain(t *testing.T) {
 	}
 }
 
+// observer is a function that is told of intervals.
+type observer func(result.Interval)
+
+func (o observer) Interval(v result.Interval) { o(v) }
+
+// A collector that is late finds the figures of several intervals, and leaves each in its own.
+func TestLateCollectorKeepsIntervalsApart(t *testing.T) {
+	const interval = 20 * time.Millisecond
+	told, closed := make(chan struct{}, 4), make(chan struct{})
+	m := New(Options{Duration: 4 * interval, Interval: interval,
+		Observers: []result.Observer{observer(func(result.Interval) { told <- struct{}{}; <-closed })}})
+	r := m.Recorder(Response)
+	m.Begin()
+	for k := range int64(4) {
+		now := m.Start() + k*int64(interval)
+		r.Turn(now)
+		if k == 1 {
+			<-told // of the first interval: from here on the collector stands still
+		}
+		r.Acked += k + 1
+		r.Record(Response, now, now+1000)
+	}
+	r.Close()
+	close(closed)
+	run := m.Result()
+	for k, v := range run.Intervals {
+		if n := v.Latencies[result.Response].Count; v.Acked != int64(k+1) || n != 1 || len(run.Intervals) != 4 {
+			t.Errorf("interval %d of %d has %d messages and %d latencies", k, len(run.Intervals), v.Acked, n)
+		}
+	}
+	if run.Acked != 10 {
+		t.Errorf("%d messages of 10", run.Acked)
+	}
+}
+
 func TestSharedNeedsNoTurns(t *testing.T) {
-	m := New(Options{Warmup: 50 * time.Millisecond, Duration: 300 * time.Millisecond,
-		Interval: 100 * time.Millisecond})
+	var m *Measurement
+	counted := 0 // intervals that have acknowledgements
+	m = New(Options{Warmup: 50 * time.Millisecond, Duration: 10 * time.Second, Interval: 100 * time.Millisecond,
+		Observers: []result.Observer{observer(func(v result.Interval) {
+			if !v.Warmup && v.Acked > 0 {
+				if counted++; counted == 3 {
+					m.Finish(m.Now())
+				}
+			}
+		})}})
 	s := m.Shared(Response)
 	m.Begin()
 	var done sync.WaitGroup
@@ -142,8 +185,8 @@ func TestSharedNeedsNoTurns(t *testing.T) {
 	s.Close()
 	s.Do(func(*Recorder) { t.Error("a closed recorder was written to") })
 	run := m.Result()
-	if len(run.Intervals) != 3 || run.Acked < 100 || run.Intervals[1].Acked == 0 {
-		t.Errorf("%d acknowledged in %d intervals", run.Acked, len(run.Intervals))
+	if counted < 3 || run.Acked < 3 {
+		t.Errorf("%d acknowledged in %d intervals of %d", run.Acked, counted, len(run.Intervals))
 	}
 }
 
