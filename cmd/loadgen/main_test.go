@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -136,8 +137,9 @@ func TestARunAndItsFiles(t *testing.T) {
 }
 
 func TestExitCodes(t *testing.T) {
-	s := stub.ForTest(t, stub.Options{Keep: 1 << 30, Store: func(topic string, p int32, v batch.View) []batch.View {
-		if topic == "lossy" && p == 3 {
+	var lost atomic.Bool // the first batch: what is lost at a log's end is waited for a minute
+	s := stub.ForTest(t, stub.Options{Keep: 1 << 30, Store: func(topic string, _ int32, v batch.View) []batch.View {
+		if topic == "lossy" && !lost.Swap(true) {
 			return nil
 		}
 		return []batch.View{v}
@@ -176,7 +178,12 @@ func TestAStoppedRunKeepsItsResult(t *testing.T) {
 	s := stub.ForTest(t, stub.Options{})
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	time.AfterFunc(600*time.Millisecond, cancel)
+	go func() {
+		defer cancel()
+		for stored := int64(0); stored < 600 && ctx.Err() == nil; _, stored, _ = s.Counts() {
+			time.Sleep(10 * time.Millisecond)
+		}
+	}()
 	file := filepath.Join(t.TempDir(), "r.json")
 	code, stdout, _ := invoke(t, ctx, "produce", "--brokers", s.Addr(0), "--create", "--delete", "--quiet", "--rate", "1000",
 		"--warmup", "0", "--duration", "1m", "-o", file)

@@ -10,6 +10,7 @@ import (
 	"millrace/loadgen/cluster"
 	"millrace/loadgen/raw"
 	"millrace/loadgen/result"
+	"millrace/loadgen/stub"
 	"millrace/loadgen/workload"
 	"millrace/test/broker"
 )
@@ -115,9 +116,8 @@ func TestABrokerThatDies(t *testing.T) {
 	p := broker.Start(t, "")
 	w := short(workload.Produce, p.Addr)
 	w.Rate, w.Duration = workload.Rate{PerSecond: 500}, time.Minute
-	time.AfterFunc(1500*time.Millisecond, p.Kill)
 	began := time.Now()
-	r := run(t, context.Background(), w)
+	r := run(t, context.Background(), w, stub.Step{When: stub.Acked(100), Do: p.Kill})
 	if !strings.Contains(r.Partial, "cannot be reached") || r.Acked < 100 || time.Since(began) > 40*time.Second {
 		t.Errorf("partial %q with %d messages after %v", r.Partial, r.Acked, time.Since(began))
 	}

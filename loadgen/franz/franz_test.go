@@ -36,7 +36,7 @@ func onStub(m workload.Mode, s *stub.Stub) *workload.Workload {
 	return w
 }
 
-func run(t testing.TB, ctx context.Context, w *workload.Workload) *result.Run {
+func run(t testing.TB, ctx context.Context, w *workload.Workload, steps ...stub.Step) *result.Run {
 	t.Helper()
 	if err := w.Check(); err != nil {
 		t.Fatal(err)
@@ -44,7 +44,7 @@ func run(t testing.TB, ctx context.Context, w *workload.Workload) *result.Run {
 	if _, err := cluster.Prepare(ctx, w); err != nil {
 		t.Fatal(err)
 	}
-	r, err := Run(ctx, w)
+	r, err := Run(ctx, w, stub.Script(steps...))
 	if err != nil && !errors.Is(err, ledger.ErrWrong) {
 		t.Fatal(err)
 	}
@@ -75,8 +75,14 @@ func TestProduce(t *testing.T) {
 		for p := range int32(4) {
 			stored += s.End(w.Topic, p)
 		}
-		if stored < 1390 || stored > 1410 || r.Acked > stored || r.Acked < 1000 {
+		if stored < 1390 || stored > 1410 || r.Acked > stored || r.Acked == 0 {
 			t.Errorf("%s: 0.7 s at 2000/s stored %d, acknowledged %d", codec, stored, r.Acked)
+		}
+		// Each answer counts, but for those after the end, whose latencies the last interval has.
+		for _, v := range r.Intervals[:len(r.Intervals)-1] {
+			if n := v.Latencies[result.Response].Count; v.Acked < n {
+				t.Errorf("%s: %d answers at %.1f s, %d acknowledged", codec, n, v.At, v.Acked)
+			}
 		}
 		if n := r.Latencies[result.Response].Count; n < 1195 || n > 1205 {
 			t.Errorf("%s: %d latencies of 1200 messages", codec, n)
@@ -193,14 +199,14 @@ func TestAStallIsTheBrokers(t *testing.T) {
 	s := stub.ForTest(t, stub.Options{})
 	w := onStub(workload.Produce, s)
 	w.Rate, w.Batch = workload.Rate{PerSecond: 500}, workload.Batch{Records: 1}
-	time.AfterFunc(500*time.Millisecond, func() { s.Hold(time.Second) })
-	r := run(t, context.Background(), w)
+	w.Duration = time.Second
+	r := run(t, context.Background(), w, stub.Step{When: stub.Served, Do: func() { s.Hold(time.Second) }})
 	whole(t, r)
 	if most := r.Latencies[result.Response].Max; most < 800e3 {
 		t.Errorf("the longest response took %.0f µs: a stall of 1 s is not in it", most)
 	}
-	if n := r.Latencies[result.Response].Count; n < 295 || n > 305 {
-		t.Errorf("%d latencies of 300 messages: what was due in the stall is left out", n)
+	if n := r.Latencies[result.Response].Count; n < 495 || n > 505 {
+		t.Errorf("%d latencies of 500 messages: what was due in the stall is left out", n)
 	}
 	// On a machine that is busy with other things the generator may be late by itself.
 	if r.Void != "" && r.Machine.Foreign+r.Machine.Steal < 0.2*r.Seconds {
@@ -224,9 +230,9 @@ func TestWhatEndsALoad(t *testing.T) {
 			w.Duration = time.Minute
 			ctx, cancel := context.WithCancelCause(context.Background())
 			defer cancel(nil)
-			time.AfterFunc(700*time.Millisecond, func() { c.harm(s, func() { cancel(errors.New("enough")) }) })
+			harm := func() { c.harm(s, func() { cancel(errors.New("enough")) }) }
 			began := time.Now()
-			r := run(t, ctx, w)
+			r := run(t, ctx, w, stub.Step{When: stub.Acked(50), Do: harm})
 			if !strings.Contains(r.Partial, c.text) || r.Acked < 50 || time.Since(began) > 30*time.Second {
 				t.Errorf("partial %q with %d messages after %v", r.Partial, r.Acked, time.Since(began))
 			}

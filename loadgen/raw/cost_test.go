@@ -1,6 +1,7 @@
 package raw
 
 import (
+	"context"
 	"runtime"
 	"testing"
 	"time"
@@ -17,7 +18,7 @@ func TestNoAllocationPerRequest(t *testing.T) {
 		s := startStub(t, stub.Options{})
 		w := load(workload.Produce, s)
 		w.Batch, w.Interval = workload.Batch{Records: 4}, time.Minute
-		w.Warmup, w.Duration = 0, 1500*time.Millisecond
+		w.Warmup, w.Duration = 0, time.Minute
 		switch mode {
 		case "paced":
 			w.Rate, w.Arrival = workload.Rate{PerSecond: 100_000}, workload.Poisson
@@ -26,21 +27,30 @@ func TestNoAllocationPerRequest(t *testing.T) {
 		case "stamped":
 			w.Stamp = true
 		}
-		done := make(chan *result.Run)
-		go func() { done <- mustRun(t, w) }()
-		time.Sleep(400 * time.Millisecond)
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		from, _, _ := s.Counts()
-		time.Sleep(800 * time.Millisecond)
-		to, _, _ := s.Counts()
-		runtime.ReadMemStats(&after)
-		whole(t, <-done)
-		each := float64(after.Mallocs-before.Mallocs) / float64(to-from)
-		if to-from < 3000 || each > 0.02 {
-			t.Errorf("%s: %.3f allocations per request of %d", mode, each, to-from)
+		ctx, stop := context.WithCancel(t.Context())
+		each := make(chan float64)
+		go func() {
+			from, before := mallocsAfter(ctx, s, 10_000)
+			to, after := mallocsAfter(ctx, s, from+20_000)
+			stop()
+			each <- float64(after-before) / float64(to-from)
+		}()
+		r := mustRunIn(t, ctx, w, nil)
+		stop()
+		if n := <-each; n > 0.02 || r.Partial != "stopped" || len(r.Errors) > 0 {
+			t.Errorf("%s: %.3f allocations per request; partial %q, errors %+v", mode, n, r.Partial, r.Errors)
 		}
 	}
+}
+
+// mallocsAfter waits until the stub has served so many requests.
+func mallocsAfter(ctx context.Context, s *stub.Stub, requests int64) (served int64, mallocs uint64) {
+	for ; served < requests && ctx.Err() == nil; served, _, _ = s.Counts() {
+		time.Sleep(10 * time.Millisecond)
+	}
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return served, m.Mallocs
 }
 
 // The generator's own latency floor: 1 000 requests a second.

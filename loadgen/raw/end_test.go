@@ -58,16 +58,13 @@ func TestALoadOfSoManyMessagesEndsWithThem(t *testing.T) {
 	for name, change := range map[string]func(s *stub.Stub, w *workload.Workload){
 		"all":     func(*stub.Stub, *workload.Workload) {},
 		"no acks": func(_ *stub.Stub, w *workload.Workload) { w.Acks = workload.AcksNone },
-		"refused": func(s *stub.Stub, _ *workload.Workload) {
-			s.Refuse(protocol.Produce, protocol.NotEnoughReplicas)
-			time.AfterFunc(50*time.Millisecond, func() { s.Refuse(protocol.Produce, protocol.None) })
-		},
+		"refused": func(s *stub.Stub, _ *workload.Workload) { s.Refuse(protocol.Produce, protocol.NotEnoughReplicas) },
 	} {
 		s := startStub(t, stub.Options{})
 		w := load(workload.Produce, s)
 		w.Warmup, w.Duration, w.Messages = 0, 20*time.Second, 64_000
 		change(s, w)
-		r := mustRun(t, w)
+		r := mustRun(t, w, stub.Step{When: stub.Failed, Do: func() { s.Refuse(protocol.Produce, protocol.None) }})
 		if r.Seconds > 5 || r.Sent < 64_000 || r.Partial != "" || name == "refused" && len(r.Errors) == 0 {
 			t.Errorf("%s: %d messages in %.2f s, partial %q, errors %v", name, r.Sent, r.Seconds, r.Partial, r.Errors)
 		}

@@ -30,9 +30,27 @@ func load(m workload.Mode, s *stub.Stub) *workload.Workload {
 	return &w
 }
 
-func mustRun(t testing.TB, w *workload.Workload) *result.Run {
+func mustRun(t testing.TB, w *workload.Workload, steps ...stub.Step) *result.Run {
 	t.Helper()
-	r, err := Run(context.Background(), w)
+	return mustRunIn(t, context.Background(), w, steps)
+}
+
+// runUntil stops a load when the steps are taken and it has shown what is waited for.
+func runUntil(t testing.TB, w *workload.Workload, end func(result.Interval) bool, steps ...stub.Step) *result.Run {
+	t.Helper()
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	w.Duration = time.Minute
+	r := mustRunIn(t, ctx, w, append(steps, stub.Step{When: end, Do: stop}))
+	if r.Partial != "stopped" {
+		t.Fatalf("the load ended by itself: partial %q, errors %+v", r.Partial, r.Errors)
+	}
+	return r
+}
+
+func mustRunIn(t testing.TB, ctx context.Context, w *workload.Workload, steps []stub.Step) *result.Run {
+	t.Helper()
+	r, err := Run(ctx, w, stub.Script(steps...))
 	if err != nil && !errors.Is(err, ledger.ErrWrong) {
 		t.Fatal(err)
 	}

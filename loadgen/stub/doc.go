@@ -1,6 +1,6 @@
 // Package stub is a broker that does nothing: it answers what load generators ask, so that their
 // own cost and their own latency can be measured, and their behaviour towards brokers that stall,
-// refuse, lose or mix up messages, move leaders, or die.
+// refuse, lose or mix up messages, move leaders, or die. A Script says when, by the progress of the load.
 //
 // Not its job: being a broker. Nothing is durable, nothing is checked but the form of requests,
 // there are no groups and no transactions.
