@@ -204,5 +204,6 @@ func TestLeastMemory(t *testing.T) {
 		if got < 40 {
 			t.Errorf("%s: %d of 40 messages came back", io, got)
 		}
+		must(t, c.Flush(ctx)) // a message can be read before its answer is
 	}
 }
