@@ -96,6 +96,10 @@ compat-frameworks: build ## Kafka Connect, MirrorMaker, Flink, Spark, Debezium (
 test-console: ## the console in headless Chromium, and what it costs (SHORT=1: smaller, and no time is judged)
 	./test/console/run.sh $(if $(SHORT),-short -run Browser,-run 'Browser|Cost')
 
+.PHONY: test-stalled
+test-stalled: build ## unit tests of PKGS on a machine that keeps standing still: finds those that trust a clock (needs root)
+	./test/stall.sh go test -count=1 -p $(JOBS) -timeout 20m $(or $(PKGS),./...)
+
 race: ## unit tests under the race detector (needs a C compiler)
 	CGO_ENABLED=1 go test -race -count=1 -p $(JOBS) -timeout 20m ./...
 
