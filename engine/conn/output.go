@@ -54,7 +54,7 @@ func (s *Set) sendSoon(cn *Conn) {
 
 // Flush starts one send for every connection that has responses in order.
 func (s *Set) Flush(w Writers) {
-	s.slicer.writers = w
+	s.slicer.turn(s.now, w)
 	for i, cn := range s.unsent {
 		s.unsent[i] = nil
 		cn.unsent = false

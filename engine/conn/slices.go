@@ -9,6 +9,7 @@ import (
 // would wait all that time, also those whose commit is on its way: the kernel's thread that takes it from the write to
 // the flush runs on the processor that the disk interrupts, which is often the core's. So beside writers long responses
 // take turns, a turn sends one slice of them, after all else, and during a commit the core sleeps between two (I9).
+// A commit that begins after a rest is left alone altogether, as far as readers can spare the time (0057).
 
 const (
 	// sliceBytes is what a turn sends of long responses. Each connection has besides sliceShare times what the core has
@@ -18,6 +19,9 @@ const (
 	sliceLeast = 64 << 10
 	// slicePause follows a whole slice, unless the commit ends sooner. It is about as long as to copy one takes.
 	slicePause = clock.Instant(200_000)
+	// Readers wait for the ends of commits for at most one part in holdShare of the time, or a slow disk would leave
+	// them one slice for each; and for holdMost on end, which is what a consumer's latency can grow by.
+	holdShare, holdMost = 2, clock.Instant(4_000_000)
 )
 
 // Writers is what producers do.
@@ -31,6 +35,23 @@ type slicer struct {
 	writers Writers
 	line    queue.Queue[Ref] // wait for a slice
 	resume  clock.Instant    // they go on then at the latest
+	hold    clock.Instant    // but not before this, while the commits that followed a rest go on
+	credit  clock.Instant    // for so long they may yet be held
+	counted clock.Instant    // until when that is reckoned
+	held    bool             // they have been since
+}
+
+// turn learns what writers do now.
+func (p *slicer) turn(now clock.Instant, w Writers) {
+	p.credit += (now - p.counted) / holdShare
+	if p.held {
+		p.credit -= min(now, p.hold) - p.counted
+	}
+	p.credit, p.counted = min(p.credit, holdMost), now
+	if w.Now && !p.writers.Now {
+		p.hold = now + p.credit
+	}
+	p.writers = w
 }
 
 // slice is a connection's part in it.
@@ -61,7 +82,8 @@ func (s *Set) waitsForSlice(cn *Conn) bool {
 // sendSlices gives the turn's slice to the first in line.
 func (s *Set) sendSlices() {
 	p := &s.slicer
-	if p.writers.Now && s.now < p.resume {
+	p.held = p.writers.Now && s.now < p.hold && p.line.Len() > 0
+	if p.writers.Now && s.now < max(p.resume, p.hold) {
 		return
 	}
 	for left := uint64(sliceBytes); p.line.Len() > 0 && left >= sliceLeast; {
@@ -95,7 +117,7 @@ func (p *slicer) wakes(now clock.Instant) clock.Instant {
 	case p.line.Len() == 0:
 		return clock.Never
 	case p.writers.Now:
-		return p.resume
+		return max(p.resume, p.hold)
 	}
 	return now
 }

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
+	"millrace/internal/clock"
 	"millrace/protocol"
 )
 
@@ -30,10 +32,12 @@ func TestSlices(t *testing.T) {
 			k.in = append(k.in, request(protocol.Produce, i, "c", 10)...)
 		}
 		w.run()
+		w.writers = c.writers
+		w.turn(0)
+		w.now += holdMost // a commit that lasts
 		for len(w.asked) > 0 {
 			w.answer(0, size)
 		}
-		w.writers = c.writers
 		sends, pauses := 0, 0
 		for w.turn(1 << 30); len(k.out) < responses*size && sends+pauses < 1000; w.turn(1 << 30) {
 			w.s.core.Stats.Copied.Received += uint64(c.produced)
@@ -101,6 +105,8 @@ func TestShortResponsesDoNotWait(t *testing.T) {
 	w, _ := askedLong(t, 3)
 	w.writers.Now, w.echo = true, true
 	w.turn(0)
+	w.now += holdMost
+	w.turn(0)
 	w.turn(sliceBytes / 4)
 	if due := w.s.Wakes() - w.now; due < slicePause/5 || due > slicePause/4 {
 		t.Fatalf("after a quarter of a slice the next is due in %d ns", due)
@@ -110,6 +116,47 @@ func TestShortResponsesDoNotWait(t *testing.T) {
 	w.run()
 	if got := producer.correlations(); len(got) != 1 || len(w.order[1].out) > 0 {
 		t.Fatalf("during the pause the producer got %v, a reader %d bytes", got, len(w.order[1].out))
+	}
+}
+
+// TestCommitAfterARestIsLeftAlone: no slice goes until it ends, or for holdMost.
+func TestCommitAfterARestIsLeftAlone(t *testing.T) {
+	for name, end := range map[string]func(w *world){
+		"it ends":  func(w *world) { w.writers.Now = false },
+		"it lasts": func(w *world) { w.now++ },
+	} {
+		w, _ := askedLong(t, 1)
+		w.now += holdShare * holdMost
+		w.writers.Now = true
+		w.turn(0)
+		w.now += holdMost - 1
+		if w.turn(0); w.order[0].send != nil || w.s.Wakes() != w.now+1 {
+			t.Fatalf("%s: send %+v, the next turn is due in %d ns", name, w.order[0].send, w.s.Wakes()-w.now)
+		}
+		end(w)
+		if w.turn(0); w.order[0].send == nil {
+			t.Errorf("%s: no slice goes", name)
+		}
+	}
+}
+
+// TestReadersKeepTheirShareOfTheTime: however long commits take that follow each other after the shortest rest.
+func TestReadersKeepTheirShareOfTheTime(t *testing.T) {
+	const tick, whole = clock.Instant(10_000), 100 * holdMost
+	for _, commit := range []clock.Instant{10 * tick, holdMost / 4, holdMost, 3 * holdMost} {
+		w, _ := askedLong(t, 8) // whose sockets take a byte a turn
+		sending := func(k *sock) bool { return k.send != nil }
+		held := clock.Instant(0)
+		for at := clock.Instant(0); at < whole; at += tick {
+			w.now += tick
+			w.writers.Now = at%commit > 0
+			if w.turn(1); w.s.Wakes() > w.now+tick/2 && !slices.ContainsFunc(w.order, sending) {
+				held += tick
+			}
+		}
+		if held > whole/holdShare+holdMost || held < whole/4 {
+			t.Errorf("commits of %d µs: readers were held for %d of %d ms", commit/1000, held/1e6, whole/1e6)
+		}
 	}
 }
 
