@@ -20,7 +20,7 @@ const (
 	// slicePause follows a whole slice, unless the commit ends sooner. It is about as long as to copy one takes.
 	slicePause = clock.Instant(200_000)
 	// Readers wait for the ends of commits for at most one part in holdShare of the time, or a slow disk would leave
-	// them one slice for each; and for holdMost on end, which is what a consumer's latency can grow by.
+	// them one slice for each; and for holdMost on end, since consumers' latencies grow by it.
 	holdShare, holdMost = 2, clock.Instant(4_000_000)
 )
 
