@@ -2,6 +2,7 @@ package measure
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -126,33 +127,35 @@ type observer func(result.Interval)
 
 func (o observer) Interval(v result.Interval) { o(v) }
 
-// A collector that is late finds the figures of several intervals, and leaves each in its own.
+// A collector that is late finds the figures of several intervals, and leaves each in its own. Those for which the
+// recorder had no sheet are in the last of them: nothing shows before it has happened.
 func TestLateCollectorKeepsIntervalsApart(t *testing.T) {
 	const interval = 20 * time.Millisecond
-	told, closed := make(chan struct{}, 4), make(chan struct{})
-	m := New(Options{Duration: 4 * interval, Interval: interval,
+	want := []int64{1, 2, 3, 0, 0, 4 + 5 + 6}
+	told, closed := make(chan struct{}, 6), make(chan struct{})
+	m := New(Options{Duration: 6 * interval, Interval: interval,
 		Observers: []result.Observer{observer(func(result.Interval) { told <- struct{}{}; <-closed })}})
 	r := m.Recorder(Response)
 	m.Begin()
-	for k := range int64(4) {
+	for k := range int64(6) {
 		now := m.Start() + k*int64(interval)
 		r.Turn(now)
 		if k == 1 {
 			<-told // of the first interval: from here on the collector stands still
 		}
 		r.Acked += k + 1
-		r.Record(Response, now, now+1000)
+		for range k + 1 {
+			r.Record(Response, now, now+1000)
+		}
 	}
 	r.Close()
 	close(closed)
-	run := m.Result()
-	for k, v := range run.Intervals {
-		if n := v.Latencies[result.Response].Count; v.Acked != int64(k+1) || n != 1 || len(run.Intervals) != 4 {
-			t.Errorf("interval %d of %d has %d messages and %d latencies", k, len(run.Intervals), v.Acked, n)
-		}
+	var acked, latencies []int64
+	for _, v := range m.Result().Intervals {
+		acked, latencies = append(acked, v.Acked), append(latencies, v.Latencies[result.Response].Count)
 	}
-	if run.Acked != 10 {
-		t.Errorf("%d messages of 10", run.Acked)
+	if !slices.Equal(acked, want) || !slices.Equal(latencies, want) {
+		t.Errorf("intervals have %v messages and %v latencies, want %v", acked, latencies, want)
 	}
 }
 

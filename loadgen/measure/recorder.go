@@ -155,8 +155,8 @@ func (r *Recorder) Fail(code int, name, example string) {
 }
 
 // rotate hands over the running interval's sheet and begins the interval of now. When the
-// collector has not given a sheet back the running one goes on, and covers more than its own
-// interval.
+// collector has not given a sheet back the running one goes on, covers several intervals, and
+// belongs to the last of them (M3). One of the warm-up stays there.
 func (r *Recorder) rotate(now int64) {
 	index := r.m.indexAt(now)
 	r.until = r.m.border(index + 1)
@@ -173,6 +173,9 @@ func (r *Recorder) rotate(now int64) {
 		r.Counts = Counts{}
 		r.told, r.bytes = 0, 0
 	default:
+		if r.cur.index >= r.m.warmups {
+			r.cur.index = index
+		}
 	}
 	r.whole.Store(int64(index))
 }
