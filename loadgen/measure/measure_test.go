@@ -161,11 +161,11 @@ func TestLateCollectorKeepsIntervalsApart(t *testing.T) {
 
 func TestSharedNeedsNoTurns(t *testing.T) {
 	var m *Measurement
-	counted := 0 // intervals that have acknowledgements
+	counted, acked := 0, int64(0) // intervals that have acknowledgements, and those
 	m = New(Options{Warmup: 50 * time.Millisecond, Duration: 10 * time.Second, Interval: 100 * time.Millisecond,
 		Observers: []result.Observer{observer(func(v result.Interval) {
 			if !v.Warmup && v.Acked > 0 {
-				if counted++; counted == 3 {
+				if counted, acked = counted+1, acked+v.Acked; counted >= 3 && acked >= 100 {
 					m.Finish(m.Now())
 				}
 			}
@@ -188,7 +188,7 @@ func TestSharedNeedsNoTurns(t *testing.T) {
 	s.Close()
 	s.Do(func(*Recorder) { t.Error("a closed recorder was written to") })
 	run := m.Result()
-	if counted < 3 || run.Acked < 3 {
+	if counted < 3 || run.Acked < 100 {
 		t.Errorf("%d acknowledged in %d intervals of %d", run.Acked, counted, len(run.Intervals))
 	}
 }

@@ -156,13 +156,15 @@ func TestBrokerDiesAndComesBack(t *testing.T) {
 	w.Connections = 2
 	var died time.Time
 	// Messages that were due while the broker was away leave late, and their latency says so.
-	r := runUntil(t, w, func(v result.Interval) bool { return v.Latencies[result.Response].Max >= 500e3 },
+	late := func(v result.Interval) bool { return v.Latencies[result.Response].Max >= 500e3 }
+	r := runUntil(t, w, stub.Served,
 		stub.Step{When: stub.Served, Do: func() { s.Kill(1); died = time.Now() }},
 		stub.Step{When: func(result.Interval) bool { return time.Since(died) > 700*time.Millisecond }, Do: func() {
 			if err := s.Revive(1); err != nil {
 				t.Error(err)
 			}
-		}})
+		}},
+		stub.Step{When: late, Do: func() {}})
 	if len(r.Errors) == 0 {
 		t.Error("no error was counted")
 	}
