@@ -273,7 +273,7 @@ type checkpointTask struct {
 }
 
 // cuts has the task sync what was written since the last checkpoint, and cut what is whole to
-// size. It returns the segments that have no file yet, or are cut in another lap.
+// size. It returns the segments that have no file yet, or are cut by a later checkpoint.
 func (s *Shard) cuts(t *checkpointTask) (kept []*seg) {
 	for _, g := range t.dirty {
 		g.dirty = false
@@ -291,9 +291,11 @@ func (s *Shard) cuts(t *checkpointTask) (kept []*seg) {
 		c := durable.Cut{Segment: g.place(), Size: -1}
 		switch {
 		case !g.sealed() || g.finished() || g.written < g.size:
-		case s.checkpoint.takes(g.log):
+		case s.checkpoint.takes(g.log) && g.inCheckpoint != 0:
 			c.Size, g.trimming = g.size, true
-		default: // logs that were made together roll together: one lap would take seconds for all of them
+		default:
+			// It was sealed after the walk, and the files beside it are not in this job. Or it is another lap's: logs
+			// that were made together roll together, and one lap would take seconds for all of them.
 			g.dirty, kept = true, append(kept, g)
 		}
 		t.Cuts = append(t.Cuts, c)

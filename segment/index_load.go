@@ -14,8 +14,8 @@ func (rd *reader) loaded(g *seg, res *beside.Loaded) {
 		rd.log.Warn("a file is damaged or lost: what stands beside the log is built anew from it",
 			"err", err, "log", partdir.FileName(g.base, partdir.Log))
 	}
-	if !g.gone && !g.log.dropped {
-		g.side.Mended(res)
+	if !g.gone && !g.log.dropped && g.side.Mended(res) {
+		g.mends++
 	}
 }
 

@@ -32,7 +32,7 @@ type relocation struct {
 	root string
 	copy relocate.Copy
 	// How far segments are copied. One that is cut or compacted is another *seg, and begins anew.
-	copied  map[*seg]relocate.Piece
+	copied  map[*seg]relocationStep
 	running bool
 	near    bool          // little is left
 	next    clock.Instant // of the next job
@@ -42,6 +42,14 @@ type relocation struct {
 type relocationStep struct {
 	seg   *seg
 	piece relocate.Piece
+	mends uint8 // the segment's, when it began
+}
+
+// has is what the copy has of a segment: not its last piece, if files beside it were built anew since.
+func (r *relocation) has(g *seg) relocate.Piece {
+	step := r.copied[g]
+	step.piece.Last = step.piece.Last && step.mends == g.mends
+	return step.piece
 }
 
 // Relocate has a log's files brought to a data directory. Its own one calls that off.
@@ -80,7 +88,7 @@ func (s *Shard) Future(l *Log) (root string, bytes, lag int64) {
 	for _, g := range l.segs {
 		n := int64(0)
 		if r := s.reloc.now; r != nil && r.log == l && r.wanted() {
-			n = min(r.copied[g].To, g.size)
+			n = min(r.has(g).To, g.size)
 		}
 		bytes += n
 		lag += int64(float64(g.end-g.base) * float64(g.size-n) / float64(max(g.size, 1)))
@@ -122,7 +130,7 @@ func (s *Shard) relocateTurn() {
 			continue
 		}
 		k.count++
-		k.now = &relocation{log: l, root: l.destination, copied: map[*seg]relocate.Piece{}, copy: relocate.Copy{
+		k.now = &relocation{log: l, root: l.destination, copied: map[*seg]relocationStep{}, copy: relocate.Copy{
 			Files: s.o.FS, Owners: &s.shared.owners, Of: l.TP,
 			Tag:  fmt.Sprintf("%d_%d_%d", s.openEpoch, s.core, k.count),
 			From: l.dir(), To: partdir.Path(l.destination, l.Topic, l.TP.Partition),
@@ -146,13 +154,13 @@ func (s *Shard) copyNext(r *relocation) {
 	var step relocationStep
 	left, unflushed := int64(0), l.tail.end-l.flushedAbs // writes end in any order: g.written may have holes
 	for _, g := range slices.Backward(l.segs) {
-		had, end := r.copied[g], floor(min(g.written, g.size-unflushed))
+		had, end := r.has(g), floor(min(g.written, g.size-unflushed))
 		if unflushed = max(unflushed-g.size, 0); g.finished() {
 			end = ceil(g.size)
 		}
 		if g.onDisk && !had.Last && (end > had.To || g.finished()) {
 			to := min(end, had.To+most)
-			step.seg = g
+			step.seg, step.mends = g, g.mends
 			step.piece = relocate.Piece{Base: g.base, From: had.To, To: to, Last: g.finished() && to == end}
 			left += end - had.To
 			if g.finished() { // its files are synced one by one, however small they are
@@ -186,7 +194,7 @@ func (s *Shard) paceRelocation(bytes int64) clock.Instant {
 func (s *Shard) copiedStep(step relocationStep, err error) {
 	r := s.reloc.now
 	if r.running = false; err == nil {
-		r.copied[step.seg] = step.piece
+		r.copied[step.seg] = step
 	} else if !step.seg.gone {
 		s.stays(r, err)
 	}
@@ -206,8 +214,8 @@ func (r *relocation) rest() func() error {
 	var last []relocate.Piece
 	bases := make(map[int64]bool, len(r.log.segs))
 	for _, g := range r.log.segs {
-		if bases[g.base] = true; !r.copied[g].Last {
-			last = append(last, relocate.Piece{Base: g.base, From: r.copied[g].To, Last: true})
+		if bases[g.base] = true; !r.has(g).Last {
+			last = append(last, relocate.Piece{Base: g.base, From: r.has(g).To, Last: true})
 			if g.onDisk {
 				last[len(last)-1].To = ceil(g.size)
 			}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"millrace/segment/partdir"
 )
 
 func newRelocationWorld(t *testing.T, seed uint64, d Durability) *moveWorld {
@@ -47,6 +49,19 @@ func (w *moveWorld) relocate() bool {
 		w.t.Fatalf("in %s, not in %s", w.home().root, to)
 	}
 	return true
+}
+
+// hasAllBeside checks that the files beside each segment are as the log knows them. Reading does not tell: it
+// builds them anew.
+func (w *moveWorld) hasAllBeside() {
+	w.t.Helper()
+	l := w.home()
+	for _, g := range l.segs {
+		r := g.sideReader()
+		if got := r.Load(&homeOf(l).shared.owners, w.fs); got.Err != nil || len(got.Broken) > 0 {
+			w.t.Fatalf("beside segment %d: %v %v", g.base, got.Err, got.Broken)
+		}
+	}
 }
 
 // leavesOnly stops, and checks that there are so many directories of partitions, and nothing else.
@@ -111,6 +126,46 @@ func TestRelocationsAbout(t *testing.T) {
 		w.again(true)
 		w.leavesOnly(1)
 	}
+}
+
+// Segments are sealed in the midst of checkpoints, and are copied at once.
+func TestRelocationAmidCheckpoints(t *testing.T) {
+	for seed := range uint64(12) {
+		w := newRelocationWorld(t, seed, Fsync)
+		for range 6 {
+			w.work(40)
+			s := homeOf(w.home())
+			for s.checkpoint.first = true; s.checkpoint.state == checkpointIdle; {
+				w.turn()
+			}
+			for range 30 {
+				w.append()
+			}
+			w.settle()
+			w.copyAway(w.step)
+			w.relocate()
+			w.hasAllBeside()
+		}
+	}
+}
+
+// Files that are built anew after they were copied are copied again.
+func TestRelocationOfMended(t *testing.T) {
+	w := newRelocationWorld(t, 1, Fsync)
+	for range 60 {
+		w.append()
+		w.step()
+	}
+	w.stop()
+	w.open()
+	l := w.home()
+	if err := w.fs.Remove(l.segs[0].path(partdir.Index)); err != nil {
+		t.Fatal(err)
+	}
+	w.copyAway(w.step)
+	w.check()
+	w.relocate()
+	w.hasAllBeside()
 }
 
 // What was copied and is then cut off does not come back.

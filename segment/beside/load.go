@@ -45,11 +45,12 @@ type Loaded struct {
 	mended *Files // they were written anew
 }
 
-// Mended takes over what Load wrote anew.
-func (f *Files) Mended(l *Loaded) {
+// Mended takes over what Load wrote anew. False: it wrote nothing.
+func (f *Files) Mended(l *Loaded) bool {
 	if l.mended != nil {
 		*f = *l.mended
 	}
+	return l.mended != nil
 }
 
 // Damaged notes that .timeindex is. The next Load of a finished segment builds it anew; now says
