@@ -22,11 +22,12 @@ type machine struct {
 	mount string // where the filesystem is
 	under string // where our disk is
 
-	disk   *volatileDisk // nil on a plain image
-	fuse   *fuseDisk
-	loop   string
-	on     bool
-	losses int64 // blocks lost in all cuts
+	disk    *volatileDisk // nil on a plain image
+	fuse    *fuseDisk
+	loop    string
+	unlimit func() error // gives it the limits that it had
+	on      bool
+	losses  int64 // blocks lost in all cuts
 }
 
 // diskKind is which machine is wanted.
@@ -110,6 +111,12 @@ func (m *machine) powerOn() error {
 		return fmt.Errorf("%w: loop device: %w", errSkipped, err)
 	}
 	m.loop = device
+	if m.kind.ours {
+		if m.unlimit, err = limitRequests(device); err != nil {
+			_ = unix.Close(keep)
+			return fmt.Errorf("%w: loop device: %w", errSkipped, err)
+		}
+	}
 	err = unix.Mount(device, m.mount, m.kind.fs, unix.MS_NOATIME, makers[m.kind.fs].mount)
 	_ = unix.Close(keep) // the mount holds the device now; it goes with the mount
 	if errors.Is(err, unix.ENODEV) {
@@ -182,6 +189,10 @@ func (m *machine) clear() error {
 	}
 	m.on = false
 	err := unmount(m.mount)
+	if m.unlimit != nil {
+		err = errors.Join(err, m.unlimit())
+		m.unlimit = nil
+	}
 	if m.loop != "" {
 		err = errors.Join(err, waitDetached(m.loop))
 		m.loop = ""

@@ -52,6 +52,21 @@ func attachLoop(file string) (device string, keep int, err error) {
 	return "", 0, errors.New("all taken")
 }
 
+// limitRequests keeps each request of a loop device within one write of FUSE, also if it begins and ends within
+// pages. Of one that takes two, the second may fail: that is a short write, and the loop driver calls it done
+// (lo_complete_rq). The limit outlives the device's use, hence undo.
+func limitRequests(device string) (undo func() error, err error) {
+	name := filepath.Join("/sys/block", filepath.Base(device), "queue", "max_sectors_kb")
+	was, err := os.ReadFile(name)
+	if err == nil {
+		err = os.WriteFile(name, fmt.Append(nil, fuseMaxWrite/2>>10), 0)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return func() error { return os.WriteFile(name, was, 0) }, nil
+}
+
 // unmount waits for a filesystem to be free; at last it is taken away regardless.
 func unmount(dir string) error {
 	for range 200 {
