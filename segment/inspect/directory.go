@@ -19,6 +19,7 @@ import (
 	"millrace/segment/manifest"
 	"millrace/segment/partdir"
 	"millrace/segment/producer"
+	"millrace/segment/relocate"
 )
 
 // survey is what is known of a data directory while it is looked at.
@@ -37,12 +38,15 @@ type survey struct {
 	records map[protocol.TopicPartition]*manifest.Record // the newest of each log
 	from    map[protocol.TopicPartition]string           // the file that has it
 	logs    []*segment.LogInfo                           // by name
+	copies  map[protocol.TopicPartition]string           // whole ones, on their way to another data directory
+	deleted deletions
 }
 
 // directory looks at a whole data directory.
 func (t *Tool) directory(dir string) {
 	s := &survey{t: t, dir: dir, replay: map[journal.ID]uint64{}, from: map[protocol.TopicPartition]string{},
-		records: map[protocol.TopicPartition]*manifest.Record{}}
+		records: map[protocol.TopicPartition]*manifest.Record{}, copies: map[protocol.TopicPartition]string{},
+		deleted: deletions{map[protocol.TopicID]bool{}, map[protocol.TopicPartition]int64{}}}
 	s.properties()
 	s.manifest()
 	s.checkpoints()
@@ -54,7 +58,10 @@ func (t *Tool) directory(dir string) {
 	for _, l := range s.logs {
 		if t.o.Topic == "" || string(l.Topic) == t.o.Topic {
 			t.record(s.from[l.TP], l)
-			s.partition(l)
+			before := t.findings
+			if s.partition(l); t.findings > before && !s.clean { // files do not wait for the journal before they go
+				t.note(dir, "if topic id %s was deleted before the crash, what its files lack is no damage", l.TP.Topic)
+			}
 		}
 	}
 	s.snapshots()
@@ -198,6 +205,9 @@ func (s *survey) newest() {
 		return
 	}
 	for tp, l := range s.state.Logs {
+		if s.clean && s.records[tp] == nil {
+			continue // a clean stop names every log: this one's topic was deleted after the manifest was written
+		}
 		if r := l.Newest(s.records[tp]); r != nil {
 			if s.records[tp] = r; r == l.Record {
 				s.from[tp] = path
@@ -245,10 +255,13 @@ func (t *Tool) record(file string, l *segment.LogInfo) {
 	}
 }
 
-// topics learns the topics' names, for entries of journals.
+// topics learns the topics' names, for entries of journals, and which logs have copies.
 func (s *survey) topics() {
 	for _, root := range s.roots() {
 		for _, n := range s.t.list(partdir.Root(root)) {
+			if tp, is := relocate.Ready(n); is {
+				s.copies[tp] = filepath.Join(partdir.Root(root), n)
+			}
 			topic, _, ok := partdir.ParseName(n)
 			if id, found, _ := partdir.ReadID(s.t.files, filepath.Join(partdir.Root(root), n)); ok && found {
 				s.t.names[id] = topic
@@ -299,6 +312,7 @@ func (s *survey) journals() {
 		}
 		s.t.failed(dir, err)
 		for _, chain := range chains {
+			s.readDeletions(&chain)
 			for _, c := range chain.Commits {
 				needed[c.File]++
 			}
@@ -334,17 +348,33 @@ func (t *Tool) journal(j *journal.File, id [16]byte, needed int) {
 	}
 }
 
-// partition checks one log's files, and shows them when deep.
-func (s *survey) partition(l *segment.LogInfo) {
-	dir := partdir.Path(s.dir, string(l.Topic), l.TP.Partition)
-	for _, root := range s.t.o.Also {
-		if _, err := s.t.files.Stat(dir); err != nil {
-			dir = partdir.Path(root, string(l.Topic), l.TP.Partition)
+// place is a log's directory. Others of its name may be what a crash left of a deleted topic.
+func (s *survey) place(l *segment.LogInfo) string {
+	var there []string
+	for _, root := range s.roots() {
+		dir := partdir.Path(root, string(l.Topic), l.TP.Partition)
+		if id, _, _ := partdir.ReadID(s.t.files, dir); id == l.TP.Topic {
+			return dir
+		} else if _, err := s.t.files.Stat(dir); err == nil {
+			there = append(there, dir)
 		}
 	}
+	if dir := s.copies[l.TP]; dir != "" {
+		s.t.note(dir, "is put in its place by the next start")
+		return dir
+	}
+	return append(there, partdir.Path(s.dir, string(l.Topic), l.TP.Partition))[0]
+}
+
+// partition checks one log's files, and shows them when deep.
+func (s *survey) partition(l *segment.LogInfo) {
+	dir := s.place(l)
 	id, ok, err := partdir.ReadID(s.t.files, dir)
-	onDisk := slices.ContainsFunc(l.Segments, func(g manifest.Segment) bool { return g.OnDisk })
+	onDisk := slices.ContainsFunc(l.Segments, func(g manifest.Segment) bool { return g.OnDisk && !s.isDeleted(l, &g) })
 	switch {
+	case s.deleted.topics[l.TP.Topic]:
+		s.t.note(dir, "topic id %s is deleted", l.TP.Topic)
+		return
 	case s.t.failed(dir, err) || !onDisk:
 	case !ok:
 		s.t.bad(filepath.Join(dir, "partition.metadata"), 0, "missing or unreadable")
@@ -353,15 +383,17 @@ func (s *survey) partition(l *segment.LogInfo) {
 		return
 	}
 	for i := range l.Segments {
-		s.segment(l, i, dir)
+		if !s.isDeleted(l, &l.Segments[i]) {
+			s.segment(l, i, dir)
+		}
 	}
 }
 
 func (s *survey) segment(l *segment.LogInfo, i int, dir string) {
 	g := &l.Segments[i]
 	name := partdir.File(dir, g.Base, partdir.Log)
-	if g.Generation > 0 {
-		first := segment.CleanedFile(dir, g.Base, ".log", g.Generation)
+	for i := 0; i < len(partdir.Endings) && g.Generation > 0; i++ { // they get their names one by one
+		first := segment.CleanedFile(dir, g.Base, partdir.Endings[i], g.Generation)
 		if _, err := s.t.files.Stat(first); err == nil {
 			s.t.note(first, "is put in its place by the next start")
 			return

@@ -16,5 +16,6 @@
 //	    against itself.
 //	I2  A finding names a place where bytes are not what was written, or cannot be read; the
 //	    check goes on behind it. What a crash leaves (a torn last commit, files that nothing
-//	    names yet) is a note.
+//	    names yet) is a note. But that a topic was deleted only the metadata knows for sure: after a
+//	    crash its files may be findings, with a note that says so.
 package inspect

@@ -202,6 +202,12 @@ func lacks(files vfs.FS, dir string, id protocol.TopicID) (bool, error) {
 	return true, files.SyncDir(filepath.Dir(dir))
 }
 
+// Ready says whose whole copy a directory is, by its name.
+func Ready(name string) (tp protocol.TopicPartition, is bool) {
+	tp, is = parseName(name)
+	return tp, is && strings.HasSuffix(name, ready)
+}
+
 // parseName says whose copy a directory is. A partition's own name ends in a number.
 func parseName(name string) (tp protocol.TopicPartition, is bool) {
 	if !strings.HasSuffix(name, future) && !strings.HasSuffix(name, ready) {

@@ -3,6 +3,7 @@ package broker
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,7 +12,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -78,6 +81,38 @@ func TestDump(t *testing.T) {
 		likeKafka(t, name)
 	}
 	damages(t, dir, logs[0])
+}
+
+// After a crash the checkpoints name files that were deleted since: that is no damage, and the loss of others still is.
+func TestDumpAfterCrash(t *testing.T) {
+	one := []string{"--cores", "1"}
+	p := Start(t, "", one...)
+	write := func(topic string) { exchange(t, p.Dial(t), produceOf(topic, oneBatch(randomBytes(900_000)))) }
+	for _, topic := range []string{"trimmed", "deleted"} {
+		createTopic(t, client(t, p), topic, 1, map[string]string{"segment.bytes": "1048576"})
+		for range 4 {
+			write(topic)
+		}
+	}
+	p = p.Again(t, false, one...)
+	a, before := kadm.NewClient(client(t, p)), kadm.Offsets{}
+	before.AddOffset("trimmed", 0, 2, -1)
+	all, err := a.DeleteRecords(within(t, time.Minute), before)
+	must(t, errors.Join(err, all.Error()))
+	_, err = a.DeleteTopic(within(t, time.Minute), "deleted")
+	must(t, err)
+	var logs []string
+	await(t, "the files are gone", func() bool {
+		logs, _ = filepath.Glob(filepath.Join(p.Dir, "log", "*-0", "*.log"))
+		return len(logs) == 2
+	})
+	write("trimmed") // behind the deletions in the one journal: they are durable
+	p.Kill()
+	verified(t, p.Dir)
+	must(t, os.Remove(logs[0]))
+	if out, code := dumped(t, "--verify", p.Dir); code != 1 || !strings.Contains(out, logs[0]) {
+		t.Errorf("%s is lost: exit code %d: %s", logs[0], code, out)
+	}
 }
 
 // damages: every file that a start relies on is checked, and named when it is damaged.
