@@ -347,18 +347,33 @@ func (e *breakage) whileReading(ctx context.Context, w *world, site *failSite, r
 		return err
 	}
 	w.bitten++
-	_, before, _ := e.t.h.Counts()
-	err := traffic.WaitFor(ctx, 10*time.Second, "records are taken while others cannot be read", func() bool {
-		_, acked, _ := e.t.h.Counts()
-		return acked > before+200 || !w.b.Alive()
-	})
+	err := e.goesOn(ctx, w, "records are taken while others cannot be read")
 	time.Sleep(100 * time.Millisecond)
 	cancel()
-	if err := errors.Join(err, w.b.gone(), <-answers); err != nil {
+	if err := errors.Join(err, <-answers); err != nil {
 		return err
 	}
 	e.m.disk.fail(nil)
-	return nil
+	if err := e.goesOn(ctx, w, "records are taken when the disk works again"); err != nil || w.b.Alive() {
+		return err
+	}
+	// To cut a file within a block the kernel reads that. Then it is a change that has failed, and that latches.
+	if !strings.Contains(w.b.LastWords(), "segment: cut ") {
+		return w.b.gone()
+	}
+	if err := errors.Join(e.saysWhy(w.b, site), e.mend()); err != nil {
+		return err
+	}
+	return w.b.start(ctx, e.t.life(round))
+}
+
+// goesOn waits for more acknowledgements, or for the broker's end.
+func (e *breakage) goesOn(ctx context.Context, w *world, what string) error {
+	_, before, _ := e.t.h.Counts()
+	return traffic.WaitFor(ctx, 10*time.Second, what, func() bool {
+		_, acked, _ := e.t.h.Counts()
+		return acked > before+200 || !w.b.Alive()
+	})
 }
 
 // readOld reads logs from their starts, as long as it may. An answer is an error or

@@ -64,7 +64,9 @@ func (c *Compacted) send(partition int32, key uint32, dead bool, size int) {
 
 // Finish waits until every record is answered.
 func (c *Compacted) Finish(within time.Duration) error {
-	c.quit()
+	if err := c.Writers.Finish(within); err != nil { // else there may never be room for more
+		return err
+	}
 	for i := range c.topic.Partitions {
 		c.send(i, compactKeys, false, 100) // a last record that stays: who reads waits for it
 	}
