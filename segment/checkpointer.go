@@ -291,7 +291,7 @@ func (s *Shard) cuts(t *checkpointTask) (kept []*seg) {
 		c := durable.Cut{Segment: g.place(), Size: -1}
 		switch {
 		case !g.sealed() || g.finished() || g.written < g.size:
-		case s.checkpoint.takes(g.log) && g.inCheckpoint != 0:
+		case s.checkpoint.takes(g.log) && (g.inCheckpoint != 0 || mutant.FinishEarly):
 			c.Size, g.trimming = g.size, true
 		default:
 			// It was sealed after the walk, and the files beside it are not in this job. Or it is another lap's: logs

@@ -20,6 +20,8 @@ const (
 	ReleaseEarly = false
 	// MoveEarly: a partition's new core acknowledges before the move is durable.
 	MoveEarly = false
+	// FinishEarly: a segment counts as finished before the files beside it are written.
+	FinishEarly = false
 	// TruncateEarly: a log is served as cut before that is durable.
 	TruncateEarly = false
 	// UnloggedStart: a new start offset is not written to the journal.

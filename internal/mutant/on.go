@@ -7,7 +7,7 @@ var (
 	AckEarly, HighEarly, ShortIsWhole, RetrySync           bool
 	SkipDirSync, RecycleEarly, ReleaseEarly, UnloggedStart bool
 	CheckpointFirst, SkipRenameSync, RetryCheckpoint       bool
-	LateReplay, RemoveEarly, MoveEarly                     bool
+	LateReplay, RemoveEarly, MoveEarly, FinishEarly        bool
 	WeakRemove, CleanUnsynced, TrustCold, ReplayUnsynced   bool
 	PastHole, StaleLap, TrustTail, ByName, ForgetProducers bool
 	HighFromEnd, LapRecycles, LapForgets                   bool
@@ -46,7 +46,7 @@ var All = []Mutant{
 	{"forget-producers", &ForgetProducers}, {"high-from-end", &HighFromEnd}, {"drain-alone", &DrainAlone},
 	{"commit-early", &CommitEarly}, {"weak-remove", &WeakRemove}, {"clean-unsynced", &CleanUnsynced},
 	{"trust-cold", &TrustCold}, {"replay-unsynced", &ReplayUnsynced},
-	{"move-early", &MoveEarly}, {"manifest-early", &ManifestEarly},
+	{"move-early", &MoveEarly}, {"finish-early", &FinishEarly}, {"manifest-early", &ManifestEarly},
 	{"free-early", &FreeEarly}, {"truncate-early", &TruncateEarly}, {"truncate-forgets-producers", &TruncateForgets},
 	{"stable-is-high", &StableIsHigh}, {"evict-open", &EvictOpen},
 	{"forget-aborts", &ForgetAborts}, {"decide-early", &DecideEarly},

@@ -3,7 +3,6 @@ package sim
 import (
 	"encoding/binary"
 	"fmt"
-	"log/slog"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -111,6 +110,7 @@ type brokerRun struct {
 	little    *rand.Rand  // chance of what little memory brings; nil: cores have enough
 
 	movedAt map[protocol.TopicPartition]clock.Instant // when a partition's last move ended; Never: it has not
+	sentOff map[protocol.TopicPartition]bool          // to another directory: they may move at any time
 	reached map[string]int                            // failpoints, in this life
 }
 
@@ -219,6 +219,9 @@ func (b *brokerRun) invite() {
 		b.members = append(b.members, newMember(b, g))
 	}
 	newHeartbeaters(b)
+	if b.moves != nil && len(b.also) > 0 {
+		newRelocator(b)
+	}
 }
 
 // found agrees on the cluster and its topics, and writes the identity of the data
@@ -298,7 +301,7 @@ func (b *brokerRun) config() engine.Config {
 		"log.cleaner.threads": fmt.Sprint(1 + b.rng.IntN(2))}
 	maps.Copy(cfg.Static, groupSettings())
 	cfg.Failpoint = func(name string) { b.reached[name]++ }
-	cfg.Log = slog.New(slog.DiscardHandler)
+	cfg.Log = watchedLog("broker")
 	cfg.Seed = b.rng.Uint64() | 1
 	cfg.MemoryBytes = int64(cfg.Cores) * (48 << 20)
 	cfg.CacheBytes = int64(cfg.Cores) * (1 << 20)
@@ -317,6 +320,7 @@ func (b *brokerRun) open() {
 	cut := b.rng.IntN(4) == 0
 	for {
 		b.movedAt, b.reached = map[protocol.TopicPartition]clock.Instant{}, map[string]int{}
+		b.sentOff = map[protocol.TopicPartition]bool{}
 		b.cfg = b.config()
 		b.lfd = b.w.Net.Listen()
 		b.quorum = &quorum{b: b, now: true}

@@ -3,7 +3,6 @@ package sim
 import (
 	"encoding/binary"
 	"fmt"
-	"log/slog"
 	"math"
 	"math/rand/v2"
 	"runtime/debug"
@@ -189,7 +188,7 @@ func (n *node) config() engine.Config {
 	cfg.NodeID, cfg.Cores, cfg.Seed = n.id, 1+rng.IntN(2), rng.Uint64()|1
 	cfg.Journals, cfg.Durability = 1+rng.IntN(cfg.Cores), n.run.durability
 	cfg.DataDir, cfg.FS, cfg.Clock = dataDir, n.w.Disk, n.w
-	cfg.Log = slog.New(slog.NewTextHandler(n, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	cfg.Log = watchedLog(fmt.Sprint("node ", n.id))
 	cfg.Cluster = engine.ClusterConfig{
 		Size: 3, Heartbeat: clusterHeartbeat, Session: clusterSession, Boot: fmt.Sprint(n.boots)}
 	cfg.Static = map[string]string{

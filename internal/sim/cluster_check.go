@@ -1,11 +1,9 @@
 package sim
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"time"
 
@@ -84,14 +82,6 @@ func (n *node) inspect() {
 		c.complete(p)
 	}
 }
-
-// Write takes a broker's warnings. Nothing is damaged here: who mends a replica would hide a fault of the rules.
-func (n *node) Write(line []byte) (int, error) {
-	n.run.check(!falseAlarm.Match(line), "node %d: %s", n.id, line[bytes.IndexByte(line, ' '):])
-	return len(line), nil
-}
-
-var falseAlarm = regexp.MustCompile(`(is|are) damaged|damaged=true|lacks committed`)
 
 // oneWriter holds that offset and epoch name one batch.
 func (n *node) oneWriter(p *modelPart, r *replica.Replica, from int64, pool *arena.Pool) {

@@ -128,9 +128,10 @@ func (p *sharedPart) String() string {
 }
 
 // locked says whether nobody else can have got the records. Locks end with a stop, and when their partition
-// goes to another core.
+// goes to another core or directory.
 func (d *delivery) locked(b *brokerRun) bool {
-	return d != nil && !d.given && b.w.now.Mono < d.until && b.stopped == 0 && b.movedAt[d.part.tp] < d.asked
+	return d != nil && !d.given && b.w.now.Mono < d.until && b.stopped == 0 && b.movedAt[d.part.tp] < d.asked &&
+		!b.sentOff[d.part.tp]
 }
 
 // note holds a delivery against what was known.

@@ -49,6 +49,7 @@ func RunStorage(o Storage) (res Result, err error) {
 		s.open()
 		s.verify()
 		s.live()
+		s.inspect()
 		if s.rng.IntN(3) == 0 {
 			s.flip()
 		}
@@ -58,6 +59,7 @@ func RunStorage(o Storage) (res Result, err error) {
 	s.stop()
 	if s.clean {
 		s.checkFiles()
+		s.inspect()
 	}
 	if s.rng.IntN(6) == 0 {
 		s.end(false)
@@ -125,6 +127,8 @@ type store struct {
 }
 
 const dataDir = "/data"
+
+var directoryID = protocol.TopicID{1, 2, 3}
 
 func newStore(o Storage) *store {
 	w := New(o.Seed)
@@ -220,12 +224,16 @@ func (s *store) settleDisk() {
 }
 
 func (s *store) options() segment.Options {
+	log := watchedLog("storage")
+	if s.trying {
+		log = slog.New(slog.DiscardHandler)
+	}
 	return segment.Options{
-		FS: s.fs, Dir: dataDir, Also: s.also, Directory: [16]byte{1, 2, 3}, Pools: s.pools,
+		FS: s.fs, Dir: dataDir, Also: s.also, Directory: directoryID, Pools: s.pools,
 		Durability: s.durability, JournalDir: s.apart, JournalFile: s.journal, JournalMax: 8 * s.journal,
 		CacheBytes: s.memory / 4, OpenFiles: 4 + s.rng.IntN(60), ZeroCopyMin: 1 << (12 + s.rng.IntN(6)),
 		LapsFrom: 1 << s.rng.IntN(5), ThroughMin: 8 << 10,
-		PageWindow: 1 << (12 + s.rng.IntN(8)), Log: slog.New(slog.DiscardHandler), Now: s.w.Now, Serial: true,
+		PageWindow: 1 << (12 + s.rng.IntN(8)), Log: log, Now: s.w.Now, Serial: true,
 	}
 }
 

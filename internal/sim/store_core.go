@@ -54,6 +54,7 @@ func (c *shardCore) turn(now clock.Now, done []netio.Completion) ([]netio.Op, []
 	c.checkMarks()
 	if !s.quiet {
 		c.work(now)
+		c.relocate()
 		c.startMove()
 		c.truncate()
 	}

@@ -97,7 +97,11 @@ func (c *shardCore) callOff() {
 func (c *shardCore) handOver(m *moveOn) {
 	s := c.s
 	x := arrival{m.p, c.shard.TakeMoved()}
-	c.move = nil
+	if c.move = nil; m.to == c {
+		s.w.Tally[Relocated]++
+	} else {
+		s.w.Tally[Moved]++
+	}
 	for i, p := range c.parts {
 		if p == m.p {
 			c.parts = append(c.parts[:i:i], c.parts[i+1:]...)
@@ -149,7 +153,6 @@ func (c *shardCore) arrive() {
 		p.floor = floor{m.End, m.Start} // a move makes durable what it takes along
 		p.noted = p.floor
 		s.checkProducers(p)
-		s.w.Tally[Moved]++
 	}
 	clear(c.arrivals[len(kept):])
 	c.arrivals = kept

@@ -16,6 +16,7 @@ import (
 	"millrace/segment/beside"
 	"millrace/segment/checksum"
 	"millrace/segment/index"
+	"millrace/segment/inspect"
 	"millrace/segment/manifest"
 	"millrace/segment/partdir"
 	"millrace/segment/walk"
@@ -129,6 +130,33 @@ func (s *store) found(q *read, r segment.Result) {
 	s.check(r.Offset == wantOffset && r.Time == wantTime,
 		"%v: find (kind %d, time %d) from %d answers offset %d time %d, want %d %d",
 		p, q.kind, q.time, start, r.Offset, r.Time, wantOffset, wantTime)
+}
+
+// inspect is `millrace dump --verify` on what a life has left, however it ended: that finds no damage, but where it
+// says that a deleted topic would explain it.
+func (s *store) inspect() {
+	disk := s.w.Disk.Clone(0)
+	err := disk.WriteFile(dataDir+"/meta.properties", []byte("directory.id="+directoryID.String()))
+	s.check(err == nil, "%v", err)
+	found := "" // since the last log began
+	err = inspect.New(disk, inspect.Options{Also: s.also}, func(it inspect.Item) {
+		text := it.Text()
+		_, about, excuse := strings.Cut(text, "if topic id ")
+		switch {
+		case s.w.Tally[DirectoryErrors] > 0 && strings.Contains(text, partdir.Metadata):
+			// Its sync may have failed, and the page cache have hidden that from the next life (D4). A start mends it.
+		case strings.HasPrefix(text, "DAMAGED") && found == "":
+			found = text
+		case strings.HasPrefix(text, "log "):
+			s.check(found == "", "dump --verify: %s", found)
+		case excuse:
+			name, _, _ := strings.Cut(about, " ")
+			if id, _ := protocol.ParseTopicID(name); s.deleted[id] {
+				found = ""
+			}
+		}
+	}).Path(dataDir)
+	s.check(err == nil && found == "", "dump --verify: %s (%v)", found, err)
 }
 
 // checkFiles reads the files of a clean stop as Kafka's tools would: whole batches to

@@ -49,6 +49,7 @@ const (
 	Grown // partitions added
 	Moved // partitions that went to another core
 	CalledOff
+	Relocated // partitions that went to another data directory
 	Transactions
 	Fenced  // times that a transactional client heard that it has lost its id or its transaction
 	Audited // answers about a topic that transactions write to
@@ -138,7 +139,7 @@ var counterNames = [numCounters]string{
 	"records delivered to share groups", "of them, not for the first time", "of them, settled for good",
 	"groups compared before a start and after it",
 	"topics created", "record deletions", "partitions added",
-	"partitions moved to another core", "moves called off",
+	"partitions moved to another core", "moves called off", "partitions moved to another directory",
 	"transactions ended", "transactional clients fenced", "answers held against the log of transactions",
 	"connections", "rubbish requests", "batches acknowledged to greedy clients",
 	"looks at a core whose memory was short",
@@ -207,7 +208,7 @@ var Scenarios = []Scenario{
 		Must: []Counter{
 			Appends, Acks, Reads, ColdReads, Finds, Duplicates, Retried, Drops, Checked, Cleanings, Compacted, Moved,
 			Uncopied, Through, Truncated, Unacked, PowerLosses, Kills, CleanStops, RecoveryCuts, RecoveryErrors,
-			Short, Again, Slow, Hiccups, Torn, Sectors,
+			Relocated, Short, Again, Slow, Hiccups, Torn, Sectors,
 			Entries, Lost, Weak, JournalErrors, SegmentErrors, IndexErrors, CheckpointErrors,
 			DirectoryErrors, ReadErrors, Full, FlipsRefused, FlipsDetected, FlipsHarmless, LiesRefused, Jumps,
 		},
@@ -216,7 +217,7 @@ var Scenarios = []Scenario{
 		Name: "broker",
 		Run:  func(seed uint64) (Result, error) { return RunBroker(Broker{Seed: seed}) },
 		Must: []Counter{
-			Produced, Acked, Resent, Consumed, Commits, Assigned, Handed, Topics, Trims, Grown, Moved,
+			Produced, Acked, Resent, Consumed, Commits, Assigned, Handed, Topics, Trims, Grown, Moved, Relocated,
 			Tasks, Standbys, Shared, Redelivered, Settled, Reloaded, Failpoints,
 			Transactions, Fenced, Audited, Garbage, Greedy, Scarce, PowerLosses, Kills, CleanStops,
 			RecoveryCuts, Short, Again, Slow, Hiccups, Torn, Sectors, Entries, Weak, Cleanings, Compacted,
