@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -325,7 +326,7 @@ func (e *breakage) atStart(ctx context.Context, w *world, site *failSite, round 
 }
 
 // whileReading breaks blocks of old records: who reads them gets an error, nobody else
-// notices.
+// notices, unless a checkpoint has to change one of those blocks.
 func (e *breakage) whileReading(ctx context.Context, w *world, site *failSite, round int) error {
 	if err := w.b.stop(); err != nil { // so that all of it is in files, and not in memory
 		return err
@@ -357,8 +358,8 @@ func (e *breakage) whileReading(ctx context.Context, w *world, site *failSite, r
 	if err := e.goesOn(ctx, w, "records are taken when the disk works again"); err != nil || w.b.Alive() {
 		return err
 	}
-	// To cut a file within a block the kernel reads that. Then it is a change that has failed, and that latches.
-	if !strings.Contains(w.b.LastWords(), "segment: cut ") {
+	// To cut or write a file within a block the kernel reads that. Then it is a change that has failed: that latches.
+	if !failedChange.MatchString(w.b.LastWords()) {
 		return w.b.gone()
 	}
 	if err := errors.Join(e.saysWhy(w.b, site), e.mend()); err != nil {
@@ -366,6 +367,8 @@ func (e *breakage) whileReading(ctx context.Context, w *world, site *failSite, r
 	}
 	return w.b.start(ctx, e.t.life(round))
 }
+
+var failedChange = regexp.MustCompile(`the disk failed.*: checkpoint: (cut|write) `)
 
 // goesOn waits for more acknowledgements, or for the broker's end.
 func (e *breakage) goesOn(ctx context.Context, w *world, what string) error {
