@@ -60,8 +60,10 @@ const (
 	besideShare = 2
 	// gap is how long after a journal write reads may go without waiting for more credit.
 	gap = clock.Instant(20_000)
-	// late: so many bytes are due that they go at any moment. patience: so long readers are held.
-	late     = 16 * besideSlice
+	// Reads go at any moment once the credit of lateAfter has gathered, and lateLeast bytes. That outlasts many
+	// spells in which commits follow each other without a gap, and reads would be in their way (0058).
+	lateAfter, lateLeast = 45 * time.Millisecond, 16 * besideSlice
+	// patience: so long readers are held.
 	patience = clock.Instant(1_000_000)
 	// writersFor is how long somebody counts as writing.
 	writersFor = clock.Instant(20_000_000)
@@ -75,6 +77,7 @@ func (b *Budget) Turn(now clock.Instant, w Writers) {
 	}
 	passed := min(now-b.counted, writersFor)
 	b.credit += int64(passed)*b.Rate/int64(time.Second) + besideShare*int64(w.Bytes-b.matched)
+	late := b.late()
 	b.credit = min(b.credit, late)
 	b.counted, b.matched = now, w.Bytes
 	if b.beside = w.Last > 0 && now < w.Last+writersFor; !b.beside {
@@ -91,6 +94,9 @@ func (b *Budget) Turn(now clock.Instant, w Writers) {
 		b.next = soon
 	}
 }
+
+// late is the most credit that there can be.
+func (b *Budget) late() int64 { return max(b.Rate*int64(lateAfter)/int64(time.Second), lateLeast) }
 
 // due is when there will be so much credit.
 func (b *Budget) due(credit int64) clock.Instant {

@@ -56,13 +56,33 @@ func TestReadersBesideAWriter(t *testing.T) {
 				}
 			}
 			least := int(b.Rate) // what is written counts, too, but never saves up more than late
-			if most := least + besideShare*int(w.Bytes); read < least*9/10 || read > most+late {
+			if most := least + besideShare*int(w.Bytes); read < least*9/10 || read > most+int(b.late()) {
 				t.Errorf("%d bytes were read, not %d to %d", read, least, most)
 			}
 			if float64(between) < c.inGaps*float64(reads) {
 				t.Errorf("%d of %d reads between writes", between, reads)
 			}
 		})
+	}
+}
+
+// While the disk stalls commits follow each other without a gap. Readers keep out of that, and catch up afterwards.
+func TestReadersKeepOutOfSpells(t *testing.T) {
+	b, read := Budget{Rate: DefaultRate}, 0
+	for now := ms; now < 2001*ms; now += ms / 100 {
+		spell := now%(500*ms) > 200*ms && now%(500*ms) < 240*ms
+		b.Turn(now, Writers{Now: spell || now%(ms/2) < ms/4, Last: now})
+		if !b.MayRead(now) {
+			continue
+		}
+		if spell {
+			t.Fatalf("a read at %d ms", now/ms)
+		}
+		b.Sent(b.Slice)
+		read += b.Slice
+	}
+	if read < 2*DefaultRate*99/100 {
+		t.Errorf("%d bytes in two seconds", read)
 	}
 }
 
@@ -81,7 +101,7 @@ func TestRates(t *testing.T) {
 				read, ends = read+int64(b.Slice), append(ends, now+ms/10+ms/5*clock.Instant(b.Slice)>>20)
 			}
 		}
-		if read < 2*rate*9/10 || read > 2*rate+late {
+		if read < 2*rate*9/10 || read > 2*rate+b.late() {
 			t.Errorf("%d bytes in two seconds at a rate of %d", read, rate)
 		}
 	}
