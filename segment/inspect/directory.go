@@ -392,8 +392,8 @@ func (s *survey) partition(l *segment.LogInfo) {
 func (s *survey) segment(l *segment.LogInfo, i int, dir string) {
 	g := &l.Segments[i]
 	name := partdir.File(dir, g.Base, partdir.Log)
-	for i := 0; i < len(partdir.Endings) && g.Generation > 0; i++ { // they get their names one by one
-		first := segment.CleanedFile(dir, g.Base, partdir.Endings[i], g.Generation)
+	for k := 0; k < len(partdir.Endings) && g.Generation > 0; k++ { // they get their names one by one
+		first := segment.CleanedFile(dir, g.Base, partdir.Endings[k], g.Generation)
 		if _, err := s.t.files.Stat(first); err == nil {
 			s.t.note(first, "is put in its place by the next start")
 			return
