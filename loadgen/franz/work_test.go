@@ -21,6 +21,7 @@ func TestWorkOfABroker(t *testing.T) {
 			w := short(workload.Produce, p.Addr)
 			w.Topic, w.Client, w.BrokerPid, w.Admin = "work", workload.Raw, p.Pid(), p.Admin
 			w.Rate, w.Warmup, w.Batch = workload.Rate{PerSecond: 40_000}, 0, workload.Batch{Records: 10}
+			w.Messages, w.Duration = 24_000, time.Minute // it ends with the last answer: no work is done behind that
 			if _, err := cluster.Prepare(context.Background(), w); err != nil {
 				t.Fatal(err)
 			}
