@@ -128,7 +128,7 @@ func TestLeadersMove(t *testing.T) {
 	t.Parallel()
 	s := startStub(t, stub.Options{Listen: []string{"127.0.0.1:0", "127.0.0.1:0"}, Keep: 64 << 20})
 	w := load(workload.Verify, s)
-	w.Duration = 3 * time.Second // a load that is stopped verifies nothing
+	w.Duration = 6 * time.Second // a load that is stopped verifies nothing
 	served := false
 	r := mustRun(t, w,
 		stub.Step{When: stub.Served, Do: func() { s.Lead("load", 0, 1) }},
@@ -146,6 +146,26 @@ func TestLeadersMove(t *testing.T) {
 	}
 	if !served {
 		t.Errorf("errors %+v; nothing came after the leaders had moved", r.Errors)
+	}
+}
+
+// Readers follow leaders that move when the measurement is over, and not all is read yet.
+func TestLeadersMoveAtTheEnd(t *testing.T) {
+	t.Parallel()
+	s := startStub(t, stub.Options{Listen: []string{"127.0.0.1:0", "127.0.0.1:0"}, Keep: 64 << 20})
+	w := load(workload.Verify, s)
+	w.Duration = time.Second
+	s.Refuse(protocol.Fetch, protocol.RequestTimedOut)
+	r := mustRun(t, w, stub.Step{When: stub.Acked(1), Do: func() {
+		time.AfterFunc(w.Duration, func() { // or later: all that matters is that it is after the end
+			for p := range int32(4) {
+				s.Lead("load", p, 1)
+			}
+			s.Refuse(protocol.Fetch, protocol.None)
+		})
+	}})
+	if r.Partial != "" || r.Verified.Missing > 0 || r.Verified.Expected == 0 {
+		t.Errorf("partial %q, verified %+v", r.Partial, r.Verified)
 	}
 }
 

@@ -377,7 +377,7 @@ func (r *reader) close() { r.conn.close() }
 // reroute moves the positions of the consumer to the readers of their leaders. It is called for
 // every reader; the first one does it for all.
 func (r *reader) reroute(now int64) {
-	if r == r.c.readers[0] && !r.t.run.m.Over(now) {
+	if r == r.c.readers[0] && r.t.run.routes(now) {
 		r.c.route(now)
 	}
 }

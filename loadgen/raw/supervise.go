@@ -27,9 +27,6 @@ func (r *run) supervise(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case why = <-r.moved:
-			if r.m.Over(r.m.Now()) {
-				continue
-			}
 			r.follow(ctx, why)
 		case <-tick.C:
 			bad := r.firstBad.Load()
@@ -53,10 +50,13 @@ func (r *run) hung() {
 	}
 }
 
+// routes says that leaders matter: after the measurement only to those who have yet to read what was acknowledged.
+func (r *run) routes(now int64) bool { return !r.m.Over(now) || r.w.Produces() && r.w.Consumes() }
+
 // follow asks for the leaders, a little later and again until all partitions have one.
 func (r *run) follow(ctx context.Context, why string) {
 	gone := 0
-	for wait := 50 * time.Millisecond; ctx.Err() == nil && !r.m.Over(r.m.Now()); {
+	for wait := 50 * time.Millisecond; ctx.Err() == nil && r.routes(r.m.Now()); {
 		select {
 		case <-ctx.Done():
 			return
@@ -79,7 +79,7 @@ func (r *run) follow(ctx context.Context, why string) {
 				return
 			}
 			continue
-		case !to.whole() && wait < time.Second:
+		case !to.whole() && (wait < time.Second || r.m.Over(r.m.Now())): // who has nothing to read would be done
 			continue
 		}
 		r.deal(to)
