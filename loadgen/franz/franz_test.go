@@ -199,14 +199,15 @@ func TestAStallIsTheBrokers(t *testing.T) {
 	s := stub.ForTest(t, stub.Options{})
 	w := onStub(workload.Produce, s)
 	w.Rate, w.Batch = workload.Rate{PerSecond: 500}, workload.Batch{Records: 1}
-	w.Duration = 4 * time.Second // on a busy machine the step comes a second late
-	r := run(t, context.Background(), w, stub.Step{When: stub.Served, Do: func() { s.Hold(time.Second) }})
+	w.Duration = time.Second
+	s.HoldAt(100, time.Second)
+	r := run(t, context.Background(), w)
 	whole(t, r)
 	if most := r.Latencies[result.Response].Max; most < 800e3 {
 		t.Errorf("the longest response took %.0f µs: a stall of 1 s is not in it", most)
 	}
-	if n := r.Latencies[result.Response].Count; n < 1995 || n > 2005 {
-		t.Errorf("%d latencies of 2000 messages: what was due in the stall is left out", n)
+	if n := r.Latencies[result.Response].Count; n < 495 || n > 505 {
+		t.Errorf("%d latencies of 500 messages: what was due in the stall is left out", n)
 	}
 	// On a machine that is busy with other things the generator may be late by itself.
 	if r.Void != "" && r.Machine.Foreign+r.Machine.Steal < 0.2*r.Seconds {

@@ -64,7 +64,8 @@ func TestStallAtTheEndIsNotForgotten(t *testing.T) {
 	w := load(workload.Produce, s)
 	w.Rate, w.Batch = workload.Rate{PerSecond: 1000}, workload.Batch{Records: 1}
 	w.InFlight, w.Duration = 1000, time.Second
-	r := mustRun(t, w, stub.Step{When: stub.Acked(300), Do: func() { s.Hold(time.Second) }})
+	s.HoldAt(400, time.Second)
+	r := mustRun(t, w)
 	whole(t, r)
 	if most := r.Latencies[result.Response].Max; most < 900e3 {
 		t.Errorf("longest response %.0f µs: answers that came in the drain were left out", most)

@@ -40,6 +40,7 @@ type Stub struct {
 
 	refusing atomic.Bool // codes holds something
 	held     atomic.Bool
+	holdAt   atomic.Pointer[laterHold]
 	requests atomic.Int64
 	messages atomic.Int64
 	bytes    atomic.Int64
@@ -192,6 +193,15 @@ func (s *Stub) Hold(d time.Duration) {
 	s.held.Store(true)
 }
 
+// HoldAt is Hold from the first request on that comes when so many messages are stored. A Step may come too late for
+// a short load: it waits for an interval to be collected.
+func (s *Stub) HoldAt(messages int64, d time.Duration) { s.holdAt.Store(&laterHold{messages, d}) }
+
+type laterHold struct {
+	messages int64
+	lasts    time.Duration
+}
+
 // Refuse answers requests of a key with a code from now on; None: does what they want again.
 func (s *Stub) Refuse(key protocol.Key, code protocol.Code) {
 	s.mu.Lock()
@@ -281,6 +291,9 @@ func (s *Stub) of(n *node, name []byte, p int32) (*partition, protocol.Code) {
 
 // stalled is how long nothing is to be done from now on.
 func (s *Stub) stalled() time.Duration {
+	if h := s.holdAt.Load(); h != nil && s.messages.Load() >= h.messages && s.holdAt.CompareAndSwap(h, nil) {
+		s.Hold(h.lasts)
+	}
 	if s.held.Load() {
 		s.mu.Lock()
 		d := time.Until(s.until)
