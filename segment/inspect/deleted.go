@@ -29,12 +29,7 @@ func (s *survey) readDeletions(chain *journal.Chain) {
 		return nil
 	}
 	for i := range chain.Commits {
-		c := &chain.Commits[i]
-		b, err := r.Read(c)
-		if err == nil {
-			err = c.Each(b, note)
-		}
-		s.t.failed(c.File.Name, err)
+		s.t.entries(&r, &chain.Commits[i], note)
 	}
 }
 

@@ -336,16 +336,21 @@ func (t *Tool) journal(j *journal.File, id [16]byte, needed int) {
 		c := &j.Commits[i]
 		t.show("commit", "position", c.Off, "bytes", c.Size(), "openEpoch", c.Journal.OpenEpoch(),
 			"core", c.Journal.Core(), c.Header)
-		b, err := r.Read(c)
-		if err == nil {
-			err = c.Each(b, func(e *journal.Entry, _ []byte) error {
-				first, more := e.Fragment()
-				t.show("entry", "name", t.names[e.TP.Topic], e, "fragment", !first || more, "placed", e.Placed())
-				return nil
-			})
-		}
-		t.failed(j.Name, err)
+		t.entries(&r, c, func(e *journal.Entry, _ []byte) error {
+			first, more := e.Fragment()
+			t.show("entry", "name", t.names[e.TP.Topic], e, "fragment", !first || more, "placed", e.Placed())
+			return nil
+		})
 	}
+}
+
+// entries visits those of a commit; what cannot be read is a finding.
+func (t *Tool) entries(r *journal.Replay, c *journal.Commit, visit func(*journal.Entry, []byte) error) {
+	b, err := r.Read(c)
+	if err == nil {
+		err = c.Each(b, visit)
+	}
+	t.failed(c.File.Name, err)
 }
 
 // place is a log's directory. Others of its name may be what a crash left of a deleted topic.
