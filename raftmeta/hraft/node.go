@@ -71,7 +71,7 @@ type instance struct {
 	*Quorum
 	log     *snapshotLog
 	streams *streams
-	net     *raft.NetworkTransport
+	net     *inbox
 }
 
 var _ raftmeta.Peers = (*Node)(nil)
@@ -113,8 +113,8 @@ func (n *Node) start() error {
 	}
 	in := &instance{log: log, streams: newStreams(n)}
 	// One request at a time: pipelines do not recover from a refusal (grafana/pyroscope #5518).
-	in.net = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: in.streams, Logger: words, MaxPool: 2, MaxRPCsInFlight: 1, Timeout: peerport.Patience})
+	in.net = newInbox(in.streams.ctx, raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: in.streams, Logger: words, MaxPool: 2, MaxRPCsInFlight: 1, Timeout: peerport.Patience}))
 	c := config(n.o, n.server().ID, words, nil)
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = n.c.Timeout, n.c.Timeout, n.c.Timeout*2/3
 	c.CommitTimeout, c.ShutdownOnRemove = n.c.Timeout/5, false
@@ -123,6 +123,7 @@ func (n *Node) start() error {
 	if err != nil {
 		return errors.Join(err, in.net.Close())
 	}
+	in.net.raft.Store(r)
 	r.RegisterObserver(raft.NewObserver(n.poke, false, func(o *raft.Observation) bool {
 		_, is := o.Data.(raft.LeaderObservation)
 		return is
@@ -160,6 +161,7 @@ func (n *Node) loop() {
 		} else if in.spare.left.Load() < spareFiles {
 			in.Quorum.poke() // a follower proposes nothing by which it would put space aside again
 		}
+		n.forgetSilentLeader()
 		n.govern()
 	}
 }

@@ -189,6 +189,16 @@ func (n *Node) campaign() {
 		new(raft.TimeoutNowResponse)) // else the timer does it
 }
 
+// forgetSilentLeader does for a candidate what the library does for followers only. One that was told to stand stays a
+// candidate when it hears of a leader. If that one dies, the candidate would refuse all votes for good, as having a
+// leader. Telling it to stand once more makes it forget.
+func (n *Node) forgetSilentLeader() {
+	r := n.raft()
+	if id := n.leader(); id != "" && r.State() == raft.Candidate && time.Since(r.LastContact()) > n.c.Timeout {
+		n.campaign()
+	}
+}
+
 // gone says that nothing listens at an address. A dying process may accept once more.
 func (n *Node) gone(addr string) bool {
 	for range 3 {
