@@ -170,6 +170,23 @@ func TestLeadersMoveAtTheEnd(t *testing.T) {
 	}
 }
 
+// What was acknowledged of a partition is read also if it has no leader when the measurement ends.
+func TestNoLeaderAtTheEnd(t *testing.T) {
+	t.Parallel()
+	s := startStub(t, stub.Options{Keep: 64 << 20})
+	w := load(workload.Verify, s)
+	w.Duration = 3 * time.Second // long enough to go on without that partition
+	s.Refuse(protocol.Fetch, protocol.RequestTimedOut)
+	r := mustRun(t, w, stub.Step{When: func(result.Interval) bool { return s.End("load", 0) > 0 }, Do: func() {
+		s.Lead("load", 0, -1)
+		s.Refuse(protocol.Fetch, protocol.None)
+		time.AfterFunc(w.Duration+time.Second, func() { s.Lead("load", 0, 0) })
+	}})
+	if r.Partial != "" || r.Verified.Missing > 0 || r.Verified.Expected == 0 {
+		t.Errorf("partial %q, verified %+v", r.Partial, r.Verified)
+	}
+}
+
 func TestBrokerDiesAndComesBack(t *testing.T) {
 	t.Parallel()
 	s := startStub(t, stub.Options{Listen: []string{"127.0.0.1:0", "127.0.0.1:0"}, Keep: 64 << 20})

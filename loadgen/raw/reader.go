@@ -356,8 +356,8 @@ func (r *reader) finished(now int64) bool {
 	if run.writing.Load() > 0 {
 		return false
 	}
-	for _, p := range r.parts {
-		if p.offset < run.ends[p.place].Load() {
+	for _, p := range r.c.parts { // what has no leader may come to this reader
+		if (p.reader == r || p.reader == nil) && p.offset < run.ends[p.place].Load() {
 			return false
 		}
 	}

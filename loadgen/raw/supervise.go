@@ -79,7 +79,7 @@ func (r *run) follow(ctx context.Context, why string) {
 				return
 			}
 			continue
-		case !to.whole() && (wait < time.Second || r.m.Over(r.m.Now())): // who has nothing to read would be done
+		case !to.whole() && wait < time.Second:
 			continue
 		}
 		r.deal(to)
