@@ -53,17 +53,23 @@ func mallocsAfter(ctx context.Context, s *stub.Stub, requests int64) (served int
 	return served, m.Mallocs
 }
 
-// The generator's own latency floor: 1 000 requests a second.
+// The generator's own latency floor: 1 000 requests a second. What it adds by itself is in every interval; what other
+// programs on the machine add is not.
 func TestLatencyFloor(t *testing.T) {
 	s := startStub(t, stub.Options{})
 	w := load(workload.Produce, s)
 	w.Rate, w.Batch = workload.Rate{PerSecond: 1000}, workload.Batch{Records: 1}
-	w.Duration, w.Interval = 2*time.Second, time.Second
+	w.Duration = 2 * time.Second
 	r := mustRun(t, w)
 	whole(t, r)
-	p50, p99 := quantile(t, r, result.Response, 0.5), quantile(t, r, result.Response, 0.99)
-	t.Logf("p50 %v, p99 %v", p50, p99)
-	if p50 > 2*time.Millisecond { // the machine may be shared with other tests
-		t.Errorf("median %v against a broker that does nothing", p50)
+	best := time.Hour
+	for _, v := range r.Intervals {
+		if l := v.Latencies[result.Response]; l.Count >= 50 {
+			best = min(best, time.Duration(l.P50*1e3))
+		}
 	}
+	if best <= 0 || best > 2*time.Millisecond {
+		t.Errorf("median of the best interval %v against a broker that does nothing", best)
+	}
+	t.Logf("p50 %v, of the best interval %v", quantile(t, r, result.Response, 0.5), best)
 }
