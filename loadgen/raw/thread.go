@@ -144,12 +144,17 @@ func (t *thread) loop() {
 	}
 }
 
-// turn tells the recorder the time, and wakes whose time has come.
-func (t *thread) turn(now int64) {
+// record tells the recorder the time.
+func (t *thread) record(now int64) {
 	if now >= t.rec.Until() {
 		t.gauges()
 	}
 	t.rec.Turn(now)
+}
+
+// turn tells the recorder the time, and wakes whose time has come.
+func (t *thread) turn(now int64) {
+	t.record(now)
 	if now >= t.told+int64(longest) {
 		t.told = now
 		t.run.good(t.good, t.bad)

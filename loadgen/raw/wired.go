@@ -109,6 +109,9 @@ func (w *wired) drain() {
 	for w.conn.open() {
 		more, err := w.conn.receive()
 		now := w.t.run.m.Now()
+		if now >= w.t.rec.Until() && !w.t.run.m.Over(now) { // what has come belongs to the next interval
+			w.t.record(now)
+		}
 		for w.conn.open() {
 			id, body, ok, bad := w.conn.frame()
 			if bad != nil {
