@@ -121,7 +121,8 @@ func TestARunAndItsFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if r.ID != printed.ID || r.Name != "ours" || r.Load != "e2e" || r.Client != "raw" || r.Options["rate"] != "1000" ||
-		r.Target.Addr != s.Addr(0) || r.Host.Cores == 0 || r.Acked < 450 || r.Latencies[result.EndToEnd].Count < 450 {
+		r.Target.Addr != s.Addr(0) || r.Host.Cores == 0 || r.Acked == 0 || r.Acked != printed.Acked ||
+		r.Latencies[result.Response].Count < 450 || r.Latencies[result.EndToEnd].Count < 450 {
 		t.Errorf("%+v", r)
 	}
 	if _, err := result.Load(at("r.hlog")); err != nil {

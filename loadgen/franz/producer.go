@@ -269,7 +269,7 @@ func (p *producer) answered(m *message, err error) {
 		p.free.Put(m)
 		return
 	}
-	bytes := int64(p.wire.each() + 0.5)
+	bytes := p.wire.acknowledged()
 	l.acked.Add(1)
 	l.bytes.Add(bytes)
 	l.lastAck.Store(now)

@@ -14,6 +14,7 @@ type wire struct {
 	requests atomic.Int64 // produce and fetch requests that were answered
 	records  atomic.Int64
 	bytes    atomic.Int64 // of their batches
+	unsized  atomic.Int64 // acknowledged messages whose bytes are not counted yet
 }
 
 const produceKey, fetchKey = 0, 1
@@ -63,4 +64,15 @@ func (c *wire) each() float64 {
 		return float64(c.bytes.Load()) / float64(n)
 	}
 	return 0
+}
+
+// acknowledged is the bytes to count for one more message. The library tells of a batch on a goroutine of its own,
+// which may run after the first acknowledgements: their bytes come with a later one.
+func (c *wire) acknowledged() int64 {
+	each := c.each()
+	if each == 0 {
+		c.unsized.Add(1)
+		return 0
+	}
+	return int64(each+0.5) * (1 + c.unsized.Swap(0))
 }

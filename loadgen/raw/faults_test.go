@@ -28,7 +28,8 @@ func TestStallIsInTheResponseAndNotInTheService(t *testing.T) {
 	r := mustRun(t, w)
 	whole(t, r)
 	response, service := quantile(t, r, result.Response, 0.99), quantile(t, r, result.Service, 0.99)
-	if response < 850*time.Millisecond || response > 1100*time.Millisecond {
+	paused := time.Duration(lost.Load()) * time.Millisecond
+	if response < 850*time.Millisecond || response > 1100*time.Millisecond+paused {
 		t.Errorf("response p99 %v: the stall of 1 s is not in it", response)
 	}
 	if service > 100*time.Millisecond {
@@ -274,8 +275,9 @@ func TestWithoutAcks(t *testing.T) {
 		if _, messages, _ := s.Counts(); r.Sent == 0 || messages < r.Sent {
 			t.Errorf("rate %v: %d messages sent, %d stored", rate, r.Sent, messages)
 		}
-		if rate > 0 && (r.Sent < 2000 || r.Sent > 3000 || r.Latencies[result.Delay].Count == 0) {
-			t.Errorf("%d messages sent at %v/s", r.Sent, rate)
+		// What was due within the measurement has a delay, also if it was sent after it.
+		if due := 64 * r.Latencies[result.Delay].Count; rate > 0 && (due < 2000 || due > 3000) {
+			t.Errorf("%d messages sent at %v/s", due, rate)
 		}
 	}
 }

@@ -152,7 +152,7 @@ func TestEndToEndReadsAll(t *testing.T) {
 		// A whole run has read all that was due within it.
 		n := r.Latencies[result.EndToEnd].Count
 		if want := int64(2 * 2000 * w.Duration.Seconds()); n < want*98/100 || n > want*102/100 ||
-			len(r.Readers) != 2 || r.Readers[0].Received == 0 {
+			len(r.Readers) != 2 || r.Readers[0].EndToEnd.Count != n/2 {
 			t.Errorf("%s: %d messages received by 2 groups, not about %d", codec, n, want)
 		}
 	}
