@@ -294,8 +294,7 @@ func lead(r *raft.Raft, id raft.ServerID, addr raft.ServerAddress, net *raft.Inm
 	defer func() { _ = starter.Close() }()
 	starter.Connect(addr, net)
 	var resp raft.TimeoutNowResponse
-	err := starter.TimeoutNow(id, addr, &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
-		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(addr)}}, &resp)
+	err := starter.TimeoutNow(id, addr, &raft.TimeoutNowRequest{RPCHeader: headerOf(id, addr)}, &resp)
 	if err != nil {
 		return fmt.Errorf("hraft: election: %w", err)
 	}
@@ -314,6 +313,11 @@ func lead(r *raft.Raft, id raft.ServerID, addr raft.ServerAddress, net *raft.Inm
 		return fmt.Errorf("hraft: replay: %w", err)
 	}
 	return nil
+}
+
+// headerOf names the sender of a request that the library does not make itself.
+func headerOf(id raft.ServerID, addr raft.ServerAddress) raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(addr)}
 }
 
 // Image is the newest published image.

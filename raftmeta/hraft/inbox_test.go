@@ -9,8 +9,7 @@ import (
 
 // heartbeatOf is what a leader sends when it has nothing to say.
 func heartbeatOf(leader raft.Server, term uint64) *raft.AppendEntriesRequest {
-	return &raft.AppendEntriesRequest{Term: term, RPCHeader: raft.RPCHeader{
-		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader.ID), Addr: []byte(leader.Address)}}
+	return &raft.AppendEntriesRequest{Term: term, RPCHeader: headerOf(leader.ID, leader.Address)}
 }
 
 // send has a heartbeat come in over the peer port.

@@ -184,7 +184,7 @@ func (n *Node) has(id raft.ServerID) bool {
 func (n *Node) campaign() {
 	self := n.server()
 	n.book.note(n.o.Node, n.self.Load().Identity)
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self.ID), Addr: []byte(self.Address)}
+	header := headerOf(self.ID, self.Address)
 	_ = n.run.Load().net.TimeoutNow(self.ID, self.Address, &raft.TimeoutNowRequest{RPCHeader: header},
 		new(raft.TimeoutNowResponse)) // else the timer does it
 }
