@@ -3,6 +3,7 @@ package plan
 import (
 	"bytes"
 	"context"
+	"math"
 	"strings"
 	"testing"
 )
@@ -60,16 +61,53 @@ func TestThePublishedModelHasConverged(t *testing.T) {
 	}
 }
 
+// searched is what a sweep finds of one configuration, and the truth.
+func searched(t *testing.T, w *world, objective string) (x Measured, truth float64) {
+	t.Helper()
+	s, _ := newSweep(t, w)
+	s.Model.Objectives, s.Save = p99(t, objective), func() error { return nil }
+	c := Config{Size: 100, Records: 64, Partitions: 8, Acks: "1", Connections: 4, InFlight: 8}
+	if err := s.Run(context.Background(), []Config{c}); err != nil {
+		t.Fatal(err)
+	}
+	return s.Model.Measured[0], w.capacity(c)
+}
+
 // Where no rate keeps the objective the search ends when a step is too short for the next lower one.
 func TestASearchDownwardsEnds(t *testing.T) {
-	s := Search{Ratio: 1.15, Reversals: 2, MaxSteps: 40}
-	steps := []Step{{Max: true, Verdict: Kept, Reached: 9000, Messages: 9000}}
-	for p := s.replay(steps); !p.done; p = s.replay(steps) {
-		_, rate, _ := p.next()
-		steps = append(steps, Step{Rate: rate, Verdict: Missed, Messages: int64(rate)})
+	silent := newWorld(1)
+	silent.awake = map[int]float64{}
+	for step := range DefaultSearch.MaxSteps {
+		silent.awake[1+step] = 0
 	}
-	x := Measured{Steps: steps}
-	if x.conclude(s); len(steps) > 20 || !x.Done || x.Capacity != nil || x.Bound != "no rate was kept" {
-		t.Errorf("%d steps, down to %.3f messages/s: %q", len(steps), steps[len(steps)-1].Rate, x.Bound)
+	for name, w := range map[string]*world{"slow": newWorld(1), "silent": silent} {
+		x, _ := searched(t, w, "p99=500us")
+		if len(x.Steps) > 20+maxPauses || !x.Done || x.Capacity != nil || x.Bound != "no rate was kept" {
+			t.Errorf("%s: %q after %d steps, the last %+v", name, x.Bound, len(x.Steps), x.Steps[len(x.Steps)-1])
+		}
+	}
+}
+
+// A broker that pauses for a step, as in a failover, has a capacity all the same.
+func TestAPauseDoesNotEndASearch(t *testing.T) {
+	for name, awake := range map[string]map[int]float64{
+		"the first step":          {1: 0},
+		"the first two":           {1: 0, 2: 0},
+		"the first at a rate":     {2: 0},
+		"the first two at a rate": {2: 0, 3: 0},
+		"one of the staircase":    {8: 0},
+	} {
+		w := newWorld(4)
+		w.awake = awake
+		x, truth := searched(t, w, "p99=10ms")
+		if x.Capacity == nil || math.Abs(x.Capacity.Value/truth-1) > 0.1 || len(x.Steps) > 25 {
+			t.Errorf("%s: %+v of %.0f after %d steps, %q", name, x.Capacity, truth, len(x.Steps), x.Bound)
+		}
+	}
+	// From a single batch the way up is long: it may take more steps, but is no answer.
+	w := newWorld(4)
+	w.awake = map[int]float64{1: 4e-6}
+	if x, _ := searched(t, w, "p99=10ms"); x.Steps[1].Why != tooLow || x.Done && x.Capacity == nil {
+		t.Errorf("a short first step: %q after %+v", x.Bound, x.Steps)
 	}
 }

@@ -25,6 +25,8 @@ type world struct {
 	fail   int     // runs until the broker goes away; 0: it stays
 	// so many steps of a row are beside other work, which makes them slow, and then one is not
 	disturbed int
+	// the share of a step in which anything is sent and answered, by its number from 1; not there: all of it
+	awake map[int]float64
 }
 
 func newWorld(seed uint64) *world {
@@ -58,7 +60,12 @@ func (w *world) Step(_ context.Context, c Config, rate float64) (*result.Run, er
 		limit /= 2
 	}
 	p99 := 1000 + 9000*math.Pow(reached/limit, 12) // µs: 10 ms at the limit
-	r.Acked = int64(reached * seconds)
+	if share, paused := w.awake[w.runs]; paused {
+		reached *= share
+	}
+	if r.Acked = int64(reached * seconds); r.Acked < int64(c.Records) {
+		r.Acked = 0
+	}
 	r.Requests = r.Acked / int64(c.Records)
 	r.AckedBytes = int64(float64(r.Requests) * c.Bytes())
 	r.Latencies = map[result.Kind]result.Summary{result.Response: {Count: 10_000, Max: p99 * 2,

@@ -15,6 +15,7 @@ var DefaultSearch = Search{Ratio: 1.08, Reversals: 6, MaxSteps: 40}
 const (
 	ladderBase = 1000.0 // messages per second of rung 0
 	maxVoids   = 3      // on one rung, one after the other
+	maxPauses  = 2      // steps without any answer that are taken again, before one was kept
 	lowest     = -90    // rung: about one message per second with 8 %
 	highest    = 250
 )
@@ -35,6 +36,9 @@ func (s Search) Rung(rate float64) int {
 	return min(max(r, lowest), highest)
 }
 
+// double is how many rungs lie between a rate and twice that.
+func (s Search) double() int { return max(1, int(math.Round(math.Log(2)/math.Log(s.Ratio)))) }
+
 // progress of a search, made of its steps (P1).
 type progress struct {
 	search Search
@@ -45,6 +49,7 @@ type progress struct {
 	hasLow    bool
 	hasHigh   bool
 	voids     int  // in a row
+	pauses    int  // steps that were taken again for lack of any answer
 	byVoid    bool // high is a rung at which the generator gave up
 	ceiling   int  // that rung: no step is taken there again
 	hasCeil   bool
@@ -89,6 +94,10 @@ func (p *progress) take(x Step) {
 		return // once more
 	}
 	p.steps++
+	if x.Reached == 0 && x.Why != tooLow && !p.hasLow && p.pauses < maxPauses {
+		p.pauses++ // once more: from a bracket around a pause the staircase has a long way up
+		return
+	}
 	if p.phase == begin {
 		p.phase = climb
 		p.rung = p.search.Rung(math.Max(x.Reached*0.5, 1))
@@ -102,13 +111,14 @@ func (p *progress) take(x Step) {
 		p.byVoid, p.hasCeil, p.ceiling = true, true, p.rung
 	}
 	p.voids = 0
-	if x.Messages == 0 && !kept && !p.hasLow { // below there is nothing to be measured
+	switch {
+	case x.Why == tooLow && !p.hasLow && !p.hasHigh: // a pause has cut the first step short
+		p.rung += p.search.double()
+	case x.Why == tooLow && !p.hasLow: // below there is nothing to be measured
 		p.done = true
-		return
-	}
-	if p.phase == climb {
+	case p.phase == climb:
 		p.climbed(kept)
-	} else {
+	default:
 		p.stepped(kept)
 	}
 	p.rung = min(max(p.rung, lowest), highest)
@@ -123,7 +133,7 @@ func (p *progress) take(x Step) {
 
 // climbed narrows the bracket until its ends are neighbours.
 func (p *progress) climbed(kept bool) {
-	double := max(1, int(math.Round(math.Log(2)/math.Log(p.search.Ratio))))
+	double := p.search.double()
 	if kept {
 		p.low, p.hasLow = p.rung, true
 	} else {

@@ -50,6 +50,9 @@ const (
 	fullSlots = 0.8
 )
 
+// tooLow is the Why of a step in which no batch need have been due.
+const tooLow = "so low a rate sends nothing within a step"
+
 // judge makes a step of a run.
 func (w *Sweep) judge(c Config, rung int, rate float64, r *result.Run) Step {
 	s := Step{Rung: rung, Max: rate == 0, Rate: rate, Seconds: r.Seconds, Requests: r.Requests,
@@ -72,11 +75,11 @@ func (w *Sweep) judge(c Config, rung int, rate float64, r *result.Run) Step {
 
 func (s *Sweep) verdict(c Config, rate float64, r *result.Run) (Verdict, string) {
 	o := s.Model.Objectives.of(c)
-	if rate == 0 {
+	switch {
+	case rate == 0:
 		return Kept, "" // only to know where to begin
-	}
-	if r.Sent+r.Acked == 0 {
-		return Missed, "so low a rate sends nothing within a step"
+	case r.Sent+r.Acked == 0 && rate*r.Seconds < float64(c.Records*c.Connections):
+		return Missed, tooLow // at a higher rate it is a pause of the broker or of the generator
 	}
 	why := missed(rate, r, o)
 	others := disturbance(r)
