@@ -300,11 +300,12 @@ func (c *Experiment) prepare(ctx context.Context, l *Load, variant string) error
 }
 
 func (c *Experiment) measure(ctx context.Context, l *Load, round int, variant string) (*Sample, error) {
+	reports := workspace.Reports()
 	s, err := l.Measure(ctx, c, l, c.Variant(variant), round)
 	if err = cmp.Or(err, ctx.Err()); err != nil { // what a signal cut short is no figure
 		return nil, err
 	}
-	s.Load, s.Variant, s.Round = l.Name, variant, round
+	s.Load, s.Variant, s.Round, s.Reports = l.Name, variant, round, workspace.Reports()-reports
 	return s, nil
 }
 
@@ -378,6 +379,9 @@ func (c *Experiment) row(l *Load, s *Sample) {
 		c.Say("  ! %s", s.Disturbed)
 	case s.Void() != "":
 		c.Say("  ! %s", s.Void())
+	}
+	if s.Reports > 0 {
+		c.Say("  (free page reports: %d)", s.Reports)
 	}
 	c.Say("\n")
 }

@@ -49,6 +49,12 @@ const (
 
 type disks struct{ writes, discards, inFlight, reports int64 }
 
+// Reports is how often a guest has given free pages back to its hypervisor; 0 on other hosts.
+func Reports() int64 {
+	b, _ := os.ReadFile("/proc/interrupts")
+	return countReports(string(b))
+}
+
 // countReports is how many reports of free pages a virtio balloon has answered, by the text of /proc/interrupts.
 func countReports(interrupts string) (sum int64) {
 	for line := range strings.Lines(interrupts) {
@@ -65,9 +71,8 @@ func countReports(interrupts string) (sum int64) {
 // readDisks sums up what all disks have completed and what they are at (/proc/diskstats,
 // fields 8, 15 and 12 of a line; Documentation/admin-guide/iostats.rst).
 func readDisks() (d disks) {
-	b, _ := os.ReadFile("/proc/interrupts")
-	d.reports = countReports(string(b))
-	b, _ = os.ReadFile("/proc/diskstats")
+	d.reports = Reports()
+	b, _ := os.ReadFile("/proc/diskstats")
 	for line := range strings.Lines(string(b)) {
 		f := strings.Fields(line)
 		if len(f) < 15 {
