@@ -217,7 +217,7 @@ func TestReadAgainBesideAWriter(t *testing.T) {
 		kept   bool
 	}{{64 << 20, vfs.UsualPages, true}, {64 << 20, vfs.DearPages, true}, {16 << 20, vfs.UsualPages, false}} {
 		r := newRig(t, 1)
-		r.cores, r.pools, r.budget, r.o.CacheBytes = 1, nil, k.memory, 1
+		r.cores, r.budget, r.o.CacheBytes = 1, k.memory, 1
 		r.fs.SetPages(k.pages)
 		r.topic(1, 1, DefaultConfig())
 		r.open()

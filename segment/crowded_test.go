@@ -13,7 +13,7 @@ import (
 func TestManyLogsInTurn(t *testing.T) {
 	const logs, batches, atOnce = 100, 70, 50
 	r := newRig(t, 1)
-	r.cores, r.pools, r.budget = 1, nil, 1<<30
+	r.cores, r.budget = 1, 1<<30
 	r.o.JournalFile, r.o.JournalMax, r.o.CacheBytes = 16<<20, 64<<20, 1
 	cfg := DefaultConfig()
 	cfg.IndexInterval = 4096

@@ -77,7 +77,6 @@ func hotPath(t *testing.T, placeMin int) {
 // BenchmarkProduce is the cost of storage alone: no disk, no network.
 func BenchmarkProduce(b *testing.B) {
 	r := newRig(b, 1)
-	r.pools = nil
 	r.o.JournalFile, r.o.JournalMax = 32<<20, 256<<20
 	r.o.CacheBytes = 32 << 20
 	r.budget = 256 << 20

@@ -14,7 +14,7 @@ import (
 // TestMemoryByEvidence: data that nobody reads is not kept; a reader that is behind makes it worth it.
 func TestMemoryByEvidence(t *testing.T) {
 	r := newRig(t, 1)
-	r.cores, r.pools = 1, nil
+	r.cores = 1
 	r.o.JournalFile, r.o.JournalMax = 16<<20, 64<<20
 	r.o.CacheBytes, r.budget = 200<<20, 300<<20
 	r.topic(1, 1, DefaultConfig())
@@ -82,7 +82,7 @@ func TestABusyLogAmongIdleOnes(t *testing.T) {
 func TestTailsOfHundredsOfBusyLogs(t *testing.T) {
 	const logs, each = 600, 40
 	r := newRig(t, 0)
-	r.cores, r.pools, r.budget = 1, nil, 4<<30
+	r.cores, r.budget = 1, 4<<30
 	r.o.JournalFile, r.o.JournalMax = 8<<20, 512<<20
 	r.topic(1, logs, DefaultConfig())
 	r.open()
@@ -117,7 +117,7 @@ func TestTailsOfHundredsOfBusyLogs(t *testing.T) {
 func TestTailsOfThousandsOfBusyLogs(t *testing.T) {
 	const logs = 8000
 	r := newRig(t, 0)
-	r.cores, r.pools = 1, nil
+	r.cores = 1
 	r.budget, r.o.CacheBytes = 4<<30, 2<<30
 	r.o.LapsFrom, r.o.JournalFile, r.o.JournalMax = 1, 8<<20, 384<<20
 	r.topic(1, logs, DefaultConfig())

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"os"
+	"runtime/debug"
 	"syscall"
 	"testing"
 
@@ -45,6 +47,11 @@ type effect struct {
 	job  *Job
 }
 
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(300) // disks are on the heap, and die with their rigs
+	os.Exit(m.Run())
+}
+
 func newRig(t testing.TB, seed uint64) *rig {
 	fs := vfs.NewMem(seed)
 	return &rig{
@@ -65,7 +72,7 @@ func (r *rig) openErr() error {
 	o.FS = r.use
 	o.Now = func() clock.Now { return r.now }
 	o.Log = slog.New(slog.NewTextHandler(r.t.Output(), nil))
-	r.pools = nil
+	r.abandon()
 	for range r.cores {
 		p := arena.New(r.budget)
 		p.Poison = true
@@ -274,6 +281,15 @@ func (r *rig) close() {
 			r.t.Fatalf("core %d: %d bytes are still held", i, p.Held())
 		}
 	}
+	r.abandon()
+}
+
+// abandon gives back the memory of the last life: thousands of lives would keep gigabytes.
+func (r *rig) abandon() {
+	for _, p := range r.pools {
+		p.Abandon()
+	}
+	r.pools = nil
 }
 
 // crash is a power loss: of the writes in flight some sectors may be there. kill is

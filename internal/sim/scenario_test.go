@@ -2,7 +2,9 @@ package sim
 
 import (
 	"flag"
+	"os"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -10,6 +12,11 @@ import (
 )
 
 var seeds = flag.Int("seeds", 160, "how many seeds to simulate; test/sim runs more")
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(300) // as test/sim does: disks are on the heap, and die with their runs
+	os.Exit(m.Run())
+}
 
 // forSeeds runs f for the seeds from 1 on, on all processors.
 func forSeeds(t *testing.T, n int, f func(seed uint64)) {
