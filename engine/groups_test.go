@@ -64,6 +64,8 @@ func TestCommitsWaitForRoom(t *testing.T) {
 	}
 	fds := flood()
 	r.release()
+	r.now.Mono += starvedPause // what has found no room yet is tried again
+	r.run()
 	for _, fd := range fds {
 		if got := commitCodes(r.answer(fd, commitRequest("", 0, 0))); got[0] != parts {
 			t.Error("after a wait:", got)

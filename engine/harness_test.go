@@ -268,12 +268,20 @@ func (r *rig) take(fd int32, n int) {
 	e.send = nil
 }
 
-// write sends bytes as a client.
+// write sends bytes as a client. Those of a large request other than Produce take their time, as they do on a core.
 func (r *rig) write(fd int32, b []byte) {
 	e := r.ends[fd]
 	e.in = append(e.in, b...)
 	r.feed(fd)
 	r.run()
+	const perMilli = 64 << 10
+	if len(b) <= perMilli || protocol.Key(binary.BigEndian.Uint16(b[4:])) == protocol.Produce {
+		return
+	}
+	for left := len(b); left > 0 && len(e.in) > 0; left -= perMilli {
+		r.now.Mono += 1_000_000
+		r.run()
+	}
 }
 
 var formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID("rig"))

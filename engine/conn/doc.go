@@ -20,7 +20,8 @@
 //	    none can keep the others from finishing (memory.go, large.go).
 //	I6  Until it has a principal, a connection takes a bounded time, and nothing of the others' receive
 //	    buffers (guest.go); only the requests of a login are decoded (login.go).
-//	I7  Wide requests of the cold APIs cannot take most of a core, however many they are (wide.go).
+//	I7  Wide requests of the cold APIs cannot take most of a core, however many they are: not to be received, nor to
+//	    be served (wide.go).
 //	I8  Long responses over TLS share a turn's encryption in the order of their coming; short ones do not wait
 //	    (stage.go).
 //	I9  Beside writers long responses take the core for one slice a turn, together (slices.go).

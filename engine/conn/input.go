@@ -90,6 +90,8 @@ func (s *Set) Read(cn *Conn, behind bool) (ended bool) {
 			s.pause(cn, PauseMemory)
 		}
 		return false
+	case s.inWide(cn) && s.wide.defersRead(s, cn):
+		return false
 	}
 	op := s.receive(cn)
 	if cn.tls != nil {
@@ -186,7 +188,9 @@ func (s *Set) took(cn *Conn, n int) {
 		in.small = 0
 	}
 	cn.lastUsed = s.now
-	cn.large.came += n
+	if cn.large.came += n; s.inWide(cn) {
+		s.wide.received(s.now, n)
+	}
 	s.core.Stats.Copied.Received += uint64(n)
 	if cn.tls == nil {
 		in.filled(n)

@@ -33,6 +33,7 @@ const (
 // largeFrame is a connection's place among those in the middle of one.
 type largeFrame struct {
 	listed       bool
+	called       bool // it has waited for its next piece (wide.go)
 	prev, next   *Conn
 	came         int           // bytes since the last check
 	spent, stall clock.Instant // time in which the frame came, and in which it did not

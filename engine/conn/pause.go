@@ -20,7 +20,7 @@ const (
 	PauseStorage                   // it produces, and storage is behind
 	PauseMemory                    // there is no memory for its next bytes
 	PauseLarge                     // nor, now, for the rest of its large frame
-	PauseWide                      // its next request is a wide one, and waits for its turn
+	PauseWide                      // its next request is a wide one, and waits for its turn to be read or served
 
 	pausedServing = PauseOrder | PauseMany | PauseMoving | PauseBudget | PauseWide
 	pausedWaiting = PauseStorage | PauseMemory // those are in Set.waiting

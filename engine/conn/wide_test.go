@@ -87,3 +87,39 @@ func TestRestsEnd(t *testing.T) {
 		w.handed = w.now
 	}
 }
+
+// I7: large wide requests come at one pace for all, and a turn has a few pieces of them. Who sends nothing more holds
+// nobody up, nor who is gone; Produce is not paced.
+func TestWideRequestsComeAtAPace(t *testing.T) {
+	const size, clients, stuck = 2 << 20, 6, 20
+	w := newWorld(t, 4<<30)
+	for fd := range int32(stuck) {
+		w.connect(clients + 1 + fd).in = request(protocol.Metadata, fd, "c", size)[:smallFrame]
+	}
+	w.run()
+	began := w.now
+	w.connect(clients).in = request(protocol.Produce, clients, "c", 8*size)
+	if w.run(); len(w.asked) != 1 || w.now != began {
+		t.Fatalf("%d served, after %v", len(w.asked), w.now.Sub(began))
+	}
+	for fd := range int32(clients) {
+		w.connect(fd)
+	}
+	for fd := range int32(clients) {
+		w.socks[fd].in = request(protocol.Metadata, fd, "c", size)
+	}
+	most, gone := uint64(0), false
+	for busy := true; busy; {
+		before := w.s.core.Stats.Copied.Received
+		busy = w.turn(1 << 30)
+		most = max(most, w.s.core.Stats.Copied.Received-before)
+		if !gone && w.s.wide.unread.Len() > 1 {
+			gone = true
+			w.s.HangUp(w.s.Find(*w.s.wide.unread.At(0)))
+		}
+	}
+	took, due := w.now.Sub(began), (clients-1)*size*widePace
+	if len(w.asked) != clients || most > 2*wideBytes || took < due*9/10 || took > due*11/10 {
+		t.Fatalf("%d served in %v, where %v is due; %d bytes in a turn", len(w.asked), took, due, most)
+	}
+}

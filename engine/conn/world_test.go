@@ -127,7 +127,11 @@ func (w *world) turn(most int) (busy bool) {
 	for i := range ops {
 		w.submit(&ops[i])
 	}
-	return busy || len(ops) > 0 || w.s.wide.wakes(w.now) == w.now
+	busy = busy || len(ops) > 0
+	if !busy && w.s.wide.unread.Len() > 0 { // the only wait that passes by itself
+		w.now = max(w.now, w.s.wide.readAt)
+	}
+	return busy || w.s.wide.wakes(w.now) == w.now
 }
 
 func (w *world) serve(cn *Conn) {
