@@ -58,17 +58,19 @@ func TestSweepAndPlan(t *testing.T) {
 		!strings.HasPrefix(errs, "4 configurations") {
 		t.Errorf("%s\n%s", out, errs)
 	}
-	// Once more there is nothing left to do; other steps would be another model.
+	m, err := plan.ReadModel(model)
+	if err != nil || len(m.Measured) != 4 {
+		t.Fatalf("%v, %+v", err, m)
+	}
+	done := !slices.ContainsFunc(m.Measured, func(x plan.Measured) bool { return !x.Done })
+	// Once more no step is left to take, and only a search that ran out of them is told of again.
+	// Other steps would be another model.
 	if _, errs, err = command(t, append(sweep, "--label", "durability=none")...); err != nil ||
-		strings.Contains(errs, " p99 ") {
+		strings.Contains(errs, " p99 ") || done && errs != "" {
 		t.Errorf("again: %v\n%s", err, errs)
 	}
 	if _, _, err = command(t, append(sweep, "--turns", "2")...); err == nil || !strings.Contains(err.Error(), "--fresh") {
 		t.Errorf("other steps in one model: %v", err)
-	}
-	m, err := plan.ReadModel(model)
-	if err != nil || len(m.Measured) != 4 {
-		t.Fatalf("%v, %+v", err, m)
 	}
 	// With steps of 100 ms beside other tests a search may end without a capacity.
 	if !slices.ContainsFunc(m.Measured, func(x plan.Measured) bool { return x.Capacity == nil }) {

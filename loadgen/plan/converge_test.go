@@ -82,7 +82,7 @@ func TestASearchDownwardsEnds(t *testing.T) {
 	}
 	for name, w := range map[string]*world{"slow": newWorld(1), "silent": silent} {
 		x, _ := searched(t, w, "p99=500us")
-		if len(x.Steps) > 20+maxPauses || !x.Done || x.Capacity != nil || x.Bound != "no rate was kept" {
+		if len(x.Steps) > 20 || !x.Done || x.Capacity != nil || x.Bound != "no rate was kept" {
 			t.Errorf("%s: %q after %d steps, the last %+v", name, x.Bound, len(x.Steps), x.Steps[len(x.Steps)-1])
 		}
 	}
