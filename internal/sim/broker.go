@@ -15,6 +15,7 @@ import (
 	"millrace/internal/vfs"
 	"millrace/netio"
 	"millrace/protocol"
+	"millrace/protocol/batch"
 	"millrace/raftmeta"
 	"millrace/segment"
 )
@@ -112,6 +113,8 @@ type brokerRun struct {
 	movedAt map[protocol.TopicPartition]clock.Instant // when a partition's last move ended; Never: it has not
 	sentOff map[protocol.TopicPartition]bool          // to another directory: they may move at any time
 	reached map[string]int                            // failpoints, in this life
+
+	inflated []byte // the records of the last compressed batch that a client has read
 }
 
 // dataTopic is a topic whose records are followed. It is never deleted.
@@ -421,6 +424,13 @@ func (p *dataPart) learn(b *brokerRun, offset int64, value, how string) {
 	p.records[offset] = value
 	p.place[value] = offset
 	p.end = max(p.end, offset+1)
+}
+
+// read is learn for a fetched record. Most are known, and are not copied again.
+func (p *dataPart) read(b *brokerRun, r *batch.Record, how string) {
+	if have, ok := p.records[r.Offset]; !ok || have != string(r.Value) {
+		p.learn(b, r.Offset, string(r.Value), how)
+	}
 }
 
 func (p *dataPart) String() string { return fmt.Sprintf("%s-%d", p.topic.name, p.index) }

@@ -221,7 +221,7 @@ func (b *brokerRun) records(p *dataPart, at int64, r *kmsg.FetchResponseTopicPar
 			v.BaseOffset(), v.NextOffset(), r.HighWatermark)
 		it := v.Records(b.plain(v))
 		for it.Next() {
-			p.learn(b, it.Record.Offset, string(it.Record.Value), "fetch")
+			p.read(b, &it.Record, "fetch")
 			b.w.Tally[Consumed]++
 		}
 		b.check(it.Err() == nil, "%v: batch %d: %v", p, v.BaseOffset(), it.Err())
@@ -230,13 +230,14 @@ func (b *brokerRun) records(p *dataPart, at int64, r *kmsg.FetchResponseTopicPar
 	return at
 }
 
-// plain are the bytes of a batch's records.
+// plain are the bytes of a batch's records, until the next call.
 func (b *brokerRun) plain(v batch.View) []byte {
 	if v.Codec() == batch.None {
 		return v.RecordBytes()
 	}
-	plain, err := v.Inflate(nil, 1<<20)
+	plain, err := v.Inflate(b.inflated, 1<<20)
 	b.check(err == nil, "batch %d: %v", v.BaseOffset(), err)
+	b.inflated = plain
 	return plain
 }
 

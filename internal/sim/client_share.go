@@ -259,7 +259,7 @@ func (m *simSharer) fetched(p *sharedPart, got *kmsg.ShareFetchResponseTopicPart
 		rest = more
 		for it := v.Records(b.plain(v)); it.Next(); {
 			if there[it.Record.Offset] = true; p.data != nil {
-				p.data.learn(b, it.Record.Offset, string(it.Record.Value), "share fetch")
+				p.data.read(b, &it.Record, "share fetch")
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"encoding/binary"
 	"slices"
 	"time"
 
@@ -143,14 +144,11 @@ func (s *store) newItem(p *part, cl *client, now clock.Now) *item {
 		if s.bulk && size%3 == 0 {
 			size = 4000 + size%200*30
 		}
-		value := make([]byte, size)
-		word := s.rng.Uint64()
-		for i := range value {
-			value[i] = byte(word >> (i % 8 * 8))
-			if i%8 == 7 {
-				word += 0x9E3779B97F4A7C15
-			}
+		value := make([]byte, 0, size+8)
+		for word := s.rng.Uint64(); len(value) < size; word += 0x9E3779B97F4A7C15 {
+			value = binary.LittleEndian.AppendUint64(value, word)
 		}
+		value = value[:size]
 		ts := now.Wall - int64(s.rng.IntN(100))
 		it.times = append(it.times, ts)
 		if p.topic.cfg.Compact {

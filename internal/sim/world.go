@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
 	"millrace/internal/clock"
 	"millrace/internal/heap"
 	"millrace/internal/vfs"
@@ -73,13 +75,7 @@ func (w *World) note(words ...uint64) {
 	}
 }
 
-func (w *World) noteBytes(b []byte) {
-	h := w.trace
-	for _, c := range b {
-		h = (h ^ uint64(c)) * 1099511628211
-	}
-	w.trace = h
-}
+func (w *World) noteBytes(b []byte) { w.note(xxhash.Sum64(b)) }
 
 // After lets do happen d later, unless a crash comes first.
 func (w *World) After(d time.Duration, do func()) { w.at(w.now.Mono.Add(d), do) }

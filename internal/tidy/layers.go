@@ -78,7 +78,7 @@ var layers = []layer{
 	{path: "bench", project: []string{"*"}, external: []string{franz, hdr, xsys}},
 	{path: "test", project: []string{"*"}, external: []string{franz, hdr, crc, xsys}},
 	{path: "examples", external: []string{franz}},
-	{path: "internal/sim", project: []string{"*"}, external: []string{kmsg}},
+	{path: "internal/sim", project: []string{"*"}, external: []string{kmsg, crc}},
 	{path: "internal/arena", external: []string{xsys}},
 	{path: "internal/clock", external: []string{xsys}},
 	{path: "internal/vfs", external: []string{xsys}},
