@@ -36,7 +36,7 @@ func TestBacklogOfManyPartitions(t *testing.T) {
 		{"more than expected and than fits into memory", 60, skewed, 200, 50 * mib, mib, little, 400_000, 12},
 	} {
 		t.Run(b.name, func(t *testing.T) {
-			onEngines(t, func(t *testing.T, io string) {
+			onEnginesAtOnce(t, func(t *testing.T, io string) {
 				args := []string{"--cores", "1", "--io", io}
 				p := Start(t, "", args...)
 				b.write(t, p)

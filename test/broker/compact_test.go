@@ -98,7 +98,7 @@ func logBytes(t *testing.T, p *Process, topic string) (size int64) {
 // A compacted topic shrinks to its last values on both engines, and stays readable, also
 // after restarts.
 func TestCompaction(t *testing.T) {
-	onEngines(t, func(t *testing.T, io string) {
+	onEnginesAtOnce(t, func(t *testing.T, io string) {
 		x := compacting(t, "--io", io)
 		await(t, "records", func() bool { _, acked, _ := x.c.Checker.Counts(); return acked > 5000 })
 		must(t, x.c.Finish(time.Minute))
@@ -122,6 +122,7 @@ func TestCompaction(t *testing.T) {
 // The process is killed again and again while it compacts, and now and then stopped. Each engine goes on
 // with what the other has left.
 func TestCompactionKilled(t *testing.T) {
+	t.Parallel()
 	rounds := 12
 	if testing.Short() {
 		rounds = 3

@@ -69,7 +69,7 @@ func (g *movedGroup) done() bool {
 // A group's members read and commit while the partition with its state goes from core to core.
 // They see every record, keep their partitions, and what they committed outlives a kill.
 func TestGroupsMove(t *testing.T) {
-	onEngines(t, func(t *testing.T, io string) {
+	onEnginesAtOnce(t, func(t *testing.T, io string) {
 		args := []string{"--cores", "2", "--set", "journal.count=2", "--io", io,
 			"--set", "offsets.topic.num.partitions=1", "--set", "group.initial.rebalance.delay.ms=500"}
 		m := &mover{t: t, p: Start(t, "", args...)}

@@ -27,6 +27,14 @@ func onEngines(t *testing.T, test func(t *testing.T, io string)) {
 	}
 }
 
+// onEnginesAtOnce is onEngines for a test that mostly waits, and so leaves room for its twin.
+func onEnginesAtOnce(t *testing.T, test func(t *testing.T, io string)) {
+	onEngines(t, func(t *testing.T, io string) {
+		t.Parallel()
+		test(t, io)
+	})
+}
+
 func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {

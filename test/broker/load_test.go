@@ -24,7 +24,7 @@ func (p *Process) descriptors(t testing.TB) int {
 // A broker with fifty idle connections and a parked group uses no processor time to
 // speak of.
 func TestIdle(t *testing.T) {
-	onEngines(t, func(t *testing.T, io string) {
+	onEnginesAtOnce(t, func(t *testing.T, io string) {
 		p := Start(t, "", "--io", io, "--cores", "2", "--set", "group.initial.rebalance.delay.ms=0")
 		for range 50 {
 			exchange(t, p.Dial(t), kmsg.NewPtrApiVersionsRequest())

@@ -66,7 +66,7 @@ const movedParts = 4
 // killed in the midst of it, again and again. Nothing is lost, twice there or out of order, and where a
 // partition went it stays.
 func TestPartitionsMove(t *testing.T) {
-	onEngines(t, func(t *testing.T, io string) {
+	onEnginesAtOnce(t, func(t *testing.T, io string) {
 		topic := traffic.Topic{Name: "t", Partitions: movedParts, Configs: map[string]string{"segment.bytes": "1048576"}}
 		h, places := checker.New(), traffic.Places(topic)
 		args := []string{"--cores", "2", "--set", "journal.count=2", "--io", io}

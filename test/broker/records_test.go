@@ -78,6 +78,7 @@ func comparePeer(t *testing.T, now int64) {
 
 // Times that a batch's header claims neither delete records nor hide them from searches.
 func TestClaimedTimesAreNotBelieved(t *testing.T) {
+	t.Parallel()
 	p := Start(t, "", "--set", "log.retention.check.interval.ms=100")
 	c := client(t, p)
 	conn := p.Dial(t)
