@@ -2,11 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/test/traffic"
@@ -99,11 +101,12 @@ func (c *churn) topics(ctx context.Context) error {
 	return traffic.Every(ctx, topicEvery, func() error {
 		n++
 		name := fmt.Sprintf("chaos-brief-%d", n)
-		// The answer of a creation may be lost with a life of the broker: then it exists.
-		if err := traffic.Create(ctx, cl, traffic.Topic{Name: name, Partitions: 3}); traffic.IsAnswer(err) {
-			return nil
-		} else if err != nil {
-			return err
+		if err := traffic.Create(ctx, cl, traffic.Topic{Name: name, Partitions: 3}); err != nil {
+			if traffic.IsAnswer(err) && !kerr.IsRetriable(err) && !errors.Is(err, kerr.TopicAlreadyExists) {
+				return err
+			}
+			// The request or its answer was lost between two lives of the broker: the topic may exist.
+			return traffic.Delete(ctx, cl, name)
 		}
 		for range 10 {
 			if err := cl.ProduceSync(ctx, &kgo.Record{Topic: name, Value: []byte("brief")}).FirstErr(); err != nil {

@@ -31,10 +31,15 @@ const (
 // usage is what the broker's process holds at one moment, by the names of its metrics.
 type usage map[string]int64
 
+// ownResident is the part of the resident memory that a leak would be in: all but pages of files, which are the
+// kernel's to take, and the heap's free pages. Those are given back only while little is allocated
+// (cmd/millrace/garbage.go), which makes 50 MB of difference from one life to the next.
+const ownResident = "own_resident_bytes"
+
 // mostGrowth is what the end of a life may have more than its begin, and a life more than the one
 // before. Descriptors of segments, of which many may be kept open, do not count.
 var mostGrowth = usage{
-	"process_resident_memory_bytes": 24 << 20, "go_memstats_heap_inuse_bytes": 24 << 20,
+	ownResident: 24 << 20, "go_memstats_heap_inuse_bytes": 24 << 20,
 	"process_open_fds": 12, "go_goroutines": 12, "go_threads": 12,
 }
 
@@ -181,16 +186,23 @@ func (b *broker) usage() (usage, error) {
 		return nil, err
 	}
 	defer resp.Body.Close()
-	u := usage{}
+	all := usage{}
 	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
 		name, value, _ := strings.Cut(lines.Text(), " ")
-		if _, wanted := mostGrowth[name]; wanted {
-			f, _ := strconv.ParseFloat(value, 64)
-			u[name] = int64(f)
+		if f, err := strconv.ParseFloat(value, 64); err == nil {
+			all[name] = int64(f)
 		}
 	}
-	if len(u) < len(mostGrowth) {
-		return nil, fmt.Errorf("chaos: the broker's metrics have only %v", u)
+	kib, err := b.Status("RssAnon")
+	if err != nil {
+		return nil, err
+	}
+	all[ownResident] = kib<<10 - (all["go_memstats_heap_idle_bytes"] - all["go_memstats_heap_released_bytes"])
+	u := usage{}
+	for name := range mostGrowth {
+		if u[name] = all[name]; u[name] == 0 {
+			return nil, fmt.Errorf("chaos: the broker's metrics lack %s", name)
+		}
 	}
 	fds, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", b.Pid()))
 	for _, fd := range fds {
