@@ -3,8 +3,20 @@
 export GOFLAGS := -ldflags=-checklinkname=0
 export CGO_ENABLED := 0
 
+# The standard library is part of the program, and so are its vulnerabilities. An older go command fetches this
+# release like a module (docs/decisions/0060-toolchain.md).
+GO_LEAST := go1.27.3
+ifneq ($(GO_LEAST),$(firstword $(shell { echo $(GO_LEAST); go env GOVERSION; } | sort -V)))
+ifeq ($(GO_LEAST),$(shell GOTOOLCHAIN=$(GO_LEAST) go env GOVERSION))
+export GOTOOLCHAIN := $(GO_LEAST)
+else
+$(warning $(GO_LEAST) cannot be fetched. An older Go may put known vulnerabilities into the programs: see make lint)
+endif
+endif
+
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.8.0
+VULNDB := golang.org/x/vulndb
 NFPM ?= go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 # make dist, make packages: for which processors.
 ARCHS ?= amd64 arm64
@@ -80,8 +92,10 @@ lint: ## go vet, staticcheck, govulncheck
 	go vet ./...
 	go run $(STATICCHECK) ./...
 	@out=$$(go run $(GOVULNCHECK) ./... 2>&1); code=$$?; echo "$$out"; \
-		case "$$out" in *"fetching vulnerabilities"*) echo "govulncheck: no way to its database from here, nothing was checked"; exit 0;; esac; \
-		exit $$code
+		case "$$out" in *"fetching vulnerabilities"*) ;; *) exit $$code;; esac; \
+		db=$$(go list -m $(VULNDB)@latest | tr ' ' @) && go mod download "$$db" || exit; \
+		echo "govulncheck: its database cannot be reached; taking the reports in $$db, and none of later"; \
+		go run $(GOVULNCHECK) -db "file://$$(go list -m -f '{{.Dir}}' "$$db")/data/osv" ./...
 
 compat: build ## install foreign Kafka clients, run them and the examples against a fresh broker
 	./test/compat/run.sh
