@@ -2,13 +2,11 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/test/traffic"
@@ -101,12 +99,8 @@ func (c *churn) topics(ctx context.Context) error {
 	return traffic.Every(ctx, topicEvery, func() error {
 		n++
 		name := fmt.Sprintf("chaos-brief-%d", n)
-		if err := traffic.Create(ctx, cl, traffic.Topic{Name: name, Partitions: 3}); err != nil {
-			if traffic.IsAnswer(err) && !kerr.IsRetriable(err) && !errors.Is(err, kerr.TopicAlreadyExists) {
-				return err
-			}
-			// The request or its answer was lost between two lives of the broker: the topic may exist.
-			return traffic.Delete(ctx, cl, name)
+		if err := createAnew(ctx, cl, traffic.Topic{Name: name, Partitions: 3}); err != nil {
+			return err
 		}
 		for range 10 {
 			if err := cl.ProduceSync(ctx, &kgo.Record{Topic: name, Value: []byte("brief")}).FirstErr(); err != nil {

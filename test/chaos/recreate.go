@@ -89,7 +89,7 @@ func (t *trial) recreateOnce(ctx context.Context, b *broker, admin *kgo.Client, 
 	l.Close() // what it still holds belongs to a topic that is no more
 	if err == nil {
 		time.Sleep(20 * time.Millisecond) // requests that left before the close
-		err = remakeTopic(limit, admin)
+		err = createAnew(limit, admin, traffic.Topic{Name: againTopic, Partitions: againPartitions})
 	}
 	if err := errors.Join(err, <-killed); err != nil {
 		return err
@@ -121,11 +121,11 @@ func (t *trial) wholeLife(ctx context.Context, b *broker, l *traffic.Load, place
 	return b.again(ctx, t.life(round))
 }
 
-// remakeTopic creates until the topic is there. It was gone before, so one that exists
+// createAnew creates until the topic is there. There was none before, so one that exists
 // is of this creation, its answer lost.
-func remakeTopic(ctx context.Context, cl *kgo.Client) error {
+func createAnew(ctx context.Context, cl *kgo.Client, topic traffic.Topic) error {
 	for {
-		err := traffic.Create(ctx, cl, traffic.Topic{Name: againTopic, Partitions: againPartitions})
+		err := traffic.Create(ctx, cl, topic)
 		switch {
 		case err == nil, errors.Is(err, kerr.TopicAlreadyExists):
 			return nil
