@@ -146,6 +146,20 @@ func (s *Shard) checkpointLags(part int64) bool {
 	return w.waiting > 0 && 2*gone*logs > w.room*(logs-int64(w.waiting)+logs/part)
 }
 
+// checkpointNeeds is how many bytes of a debt have to be written for each that is committed, for its logs to be done
+// in time; or that this time is over.
+func (s *Shard) checkpointNeeds(debt int64) (each float64, overdue bool) {
+	w := &s.checkpoint
+	if w.waiting == 0 {
+		return 0, false
+	}
+	left := w.room/2 - int64(s.j.Committed()-w.committed)
+	return float64(debt) / float64(max(left, w.room/8, busyPiece)), left <= 0
+}
+
+// checkpointAwaited says that a log cannot be moved or truncated before the running one is over.
+func (s *Shard) checkpointAwaited() bool { return s.move.log != nil || len(s.cut.settling) > 0 }
+
 // walk begins to take logs' states down, at the first one.
 func (w *checkpointer) walk() {
 	w.state, w.at, w.again = checkpointWalking, 0, false

@@ -63,8 +63,8 @@ func (s *Shard) Next() clock.Instant {
 	}
 	at = min(at, s.rm.Next(s.now.Mono, s.draining), s.j.Next(s.draining && s.quiet()), s.nextWait(),
 		s.rd.next(s.now.Mono), s.relocationWakes())
-	if s.fl.held != 0 && !s.full {
-		at = min(at, s.fl.held)
+	if s.fl.held() && !s.full {
+		at = min(at, s.fl.renew)
 	}
 	if s.full {
 		at = min(at, s.fullUntil)

@@ -6,12 +6,10 @@ import (
 	"sort"
 	"syscall"
 
-	"millrace/internal/clock"
 	"millrace/internal/invariant"
 	"millrace/internal/mutant"
 	"millrace/internal/queue"
 	"millrace/internal/spare"
-	"millrace/segment/journal"
 	"millrace/segment/partdir"
 )
 
@@ -34,18 +32,10 @@ type flusher struct {
 	flying int
 	paced  int // of those: not written through
 	bytes  int // of these
-	most   int // that may fly now
-	room   int // bytes of them
-	piece  int // bytes of one write
-	large  int // and what they may be when there is much to do
 	writes spare.Structs[segWrite]
-	beside uint64        // the newest commit when the last one was sent
-	held   clock.Instant // until then the next one waits for another commit; 0: it does not
+	flushPace
 
-	many    bool // small logs wait: they go in batches
-	running int  // batches
-	batches int  // that may run now
-	batch   int  // bytes of one
+	running int // batches
 	spare   spare.Structs[flushBatch]
 
 	dirty []*seg // written or sealed since the last sync
@@ -53,23 +43,6 @@ type flusher struct {
 }
 
 const (
-	// While little waits, pieces are small and fly alone: a journal write waits behind
-	// what the disk is at. With more to do they are large, and several where half of
-	// the journal waits for them.
-	calmPiece      = 128 << 10
-	busyPiece      = 1 << 20
-	largestPiece   = 4 << 20 // beside commits that are half as large
-	commitsInPiece = 4
-	busyDebt       = 32 << 20
-	fewFlushing    = 2
-	maxFlushing    = 4
-	// manyFlushing is how many may fly when they are small, of many logs: together they are
-	// no more than a few large ones.
-	manyFlushing = 256
-	// A checkpoint lags slightly, or far, by such a part of its logs.
-	slightly, far = 16, 6
-	// manyLogs is from how many small logs on batches are worth it.
-	manyLogs = 4
 	// eagerFlush is how much of a log may wait before it is written without a checkpoint.
 	eagerFlush = 512 << 10
 	// gatheredChunks is how many chunks of all logs may wait for more, to be written in larger pieces.
@@ -149,76 +122,6 @@ func (s *Shard) flush(out *Effects) {
 	}
 }
 
-// paceFlushes says how many pieces and batches of which size may fly.
-func (s *Shard) paceFlushes() {
-	f, last := &s.fl, s.j.Last()
-	f.large = min(max(busyPiece, 2*last.Bytes), largestPiece)
-	debt, small := f.debt()
-	f.many = small && f.queue.Len() >= manyLogs
-	f.most, f.piece, f.room, f.held = manyFlushing, f.large, fewFlushing*busyPiece, 0
-	if total, used := s.j.Size(); debt < busyDebt {
-		f.alternate(last, s.now.Mono)
-	} else if 2*used > total {
-		f.room = maxFlushing * busyPiece
-	}
-	// Many batches at a time leave the disk no moment for commits: that is for when these would stop anyway.
-	hurry := debt >= busyDebt && (s.draining || s.recovering || s.mem.pressed || s.nearlyFull())
-	switch {
-	case hurry || s.checkpointLags(far):
-		f.batches, f.batch = maxBatches, batchBytes
-	case s.checkpointLags(slightly):
-		f.batches, f.batch = fewFlushing, batchBytes
-	default:
-		f.batches, f.batch = 1, calmBatch
-	}
-}
-
-// debt estimates from the first logs of the queue how many bytes wait, and whether those are small ones.
-func (f *flusher) debt() (bytes int64, small bool) {
-	logs := f.queue.Len()
-	if logs == 0 {
-		return 0, false
-	}
-	some := min(logs, 64)
-	for i := range some {
-		l := *f.queue.At(i)
-		bytes += l.goalAbs - l.flushedAbs
-	}
-	return bytes * int64(logs) / int64(some), bytes/int64(some) <= smallDebt
-}
-
-// alternate sends one piece for each commit, though many logs fill theirs at the same time and the disk may be idle:
-// a flush takes as long as all that was written since the last. Pieces grow with commits, so that they keep up, and are
-// as few as who waits for such commits hardly notices. Where the disk has time to spare they are spread over most.
-func (f *flusher) alternate(c journal.Sent, now clock.Instant) {
-	piece := commitsInPiece * c.Bytes
-	if c.Rests {
-		piece = int(ceil(int64(c.Bytes + c.Bytes/2)))
-	}
-	f.most, f.piece, f.room = 1, min(max(calmPiece, piece), f.large), busyPiece
-	switch {
-	case c.Sequence != f.beside:
-	case c.Flying:
-		f.most = 0
-	case now < c.Follows && f.queue.Len() > 0:
-		f.most, f.held = 0, c.Follows
-	}
-}
-
-// free says whether another piece may fly.
-func (f *flusher) free() bool { return f.paced < f.most && f.bytes < f.room }
-
-// ready says whether something of the queue may be sent off now.
-func (f *flusher) ready() bool {
-	if f.queue.Len() == 0 {
-		return false
-	}
-	if f.many && (*f.queue.Front()).small() {
-		return f.running < f.batches
-	}
-	return f.free()
-}
-
 // due says whether a chunk has bytes to write now, below the log's goal, and up to where.
 func (l *Log) due(c *chunk) (to int, due bool) {
 	to = c.ready()
@@ -249,6 +152,9 @@ func (s *Shard) flushLog(l *Log, out *Effects) bool {
 			return true // queued again when the file is there
 		}
 		s.flushChunks(live[i:i+n], end, false, out)
+		if end < c.pos+int64(c.ready()) {
+			return false // the rests of a few logs, gathered at the queue's end, would pass for many small ones
+		}
 	}
 	return true
 }
@@ -275,7 +181,7 @@ func (f *flusher) fly(c *chunk, to int, paced, durable bool) []byte {
 	c.flying = to - c.flushed
 	f.flying++
 	if paced {
-		f.paced, f.bytes = f.paced+1, f.bytes+c.flying
+		f.paced, f.bytes, f.sent = f.paced+1, f.bytes+c.flying, f.sent+c.flying
 	}
 	if t := &c.log.through; !durable {
 		t.plain = max(t.plain, c.abs+int64(to))
@@ -291,9 +197,6 @@ func (s *Shard) flushChunks(chunks []*chunk, end int64, through bool, out *Effec
 		w.vec = append(w.vec, s.fl.fly(c, min(c.ready(), int(end-c.pos)), !through, dsync))
 	}
 	s.files.pin(g)
-	if !through {
-		s.fl.beside = s.j.Sequence()
-	}
 	out.IO = append(out.IO, IO{
 		ID: s.newOp(op{kind: opFlush, write: w}), Kind: IOWrite, Fd: g.fd.f.Fd(), Dsync: dsync && !mutant.ThroughPlain,
 		Off: chunks[0].pos + int64(chunks[0].flushed), Vec: w.vec,

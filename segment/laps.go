@@ -6,7 +6,7 @@ import (
 	"millrace/segment/manifest"
 )
 
-// A whole checkpoint must be done before the journal is full, so it begins at half of that: of thousands of logs each
+// A whole checkpoint must be done before the journal is full, so it begins at half of that: of many logs each
 // is written in small pieces, and has a record every time. A lap takes an eighth of them, at even distances. Each log
 // is then written once for about three quarters of the journal. docs/decisions/0045-laps.md
 

@@ -40,7 +40,7 @@ type Options struct {
 	PageWindow  int64 // of a file in the page cache, default vfs.PageWindow
 	ZeroCopyMin int   // batches from this size on reach the journal uncopied, default 64 KiB
 	ThroughMin  int   // and from this size on they may be written through to their segments, default 256 KiB
-	LapsFrom    int   // logs of a core from which on its checkpoints go in laps, default 2048
+	LapsFrom    int   // logs of a core from which on its checkpoints go in laps, default 512
 	ColdRate    int64 // bytes a second that all cores read of old data beside writers, default readcache.DefaultRate
 
 	Log *slog.Logger

@@ -395,3 +395,19 @@ func TestTheDiskRests(t *testing.T) {
 		}
 	}
 }
+
+// Commits that the clock begins leave the disk time, though what is written beside them makes them longer than the
+// pause; not so those that follow each other at once.
+func TestTheDiskRestsUntilTheClock(t *testing.T) {
+	for took, want := range map[time.Duration]bool{paceMost * 3 / 4: true, paceMost * 5 / 4: false} {
+		var p pace
+		for range 4 * paceVotes {
+			p.took(took)
+			p.waiting(20) // half of them are yet to come
+			p.began(10, max(took, paceMost))
+		}
+		if p.rests() != want {
+			t.Errorf("after commits of %v: rests is %v", took, !want)
+		}
+	}
+}

@@ -41,7 +41,7 @@ type pace struct {
 
 	pipelined int // entries of the gathering commit
 	timed     int // patient commits in a row that began by the clock, up to paceSure
-	rested    int // commits that were followed by as long a rest, less the others, within ±paceVotes
+	rested    int // commits that were followed by a rest, less the others, within ±paceVotes
 }
 
 // waiting notes how many entries wait.
@@ -49,7 +49,7 @@ func (p *pace) waiting(n int) { p.peak = max(p.peak, n) }
 
 // began notes a commit of so many entries, so long after the one before.
 func (p *pace) began(entries int, after time.Duration) {
-	if after > 2*p.last {
+	if after > 2*p.last || p.last < paceMost && !p.enough(entries) {
 		p.rested = min(p.rested+1, paceVotes)
 	} else {
 		p.rested = max(p.rested-1, -paceVotes)
@@ -71,7 +71,9 @@ func (p *pace) took(d time.Duration) { p.mean, p.last = p.mean+(d-p.mean)/paceWe
 
 func (p *pace) patient(entries int) bool { return p.pipelined >= entries && p.peak >= paceFew }
 
-// rests says that most commits leave the disk half of its time. A mean would follow the few that met a stall.
+// rests says that most commits leave the disk half of its time, or are over before the clock begins the next: what is
+// written beside them makes them longer, which must not pass for a busy disk. A mean would follow the few that met a
+// stall.
 func (p *pace) rests() bool { return p.rested > 0 }
 
 // enough says that nearly all who append wait, or that the others are far away.
