@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"millrace/bench/procctl"
@@ -50,6 +51,34 @@ func (b *brokers) spreadLoad(name, setting, warm string, resident record.Asked) 
 		[]string{durable, before}, measure, goal(record.Bytes), least(record.SpreadShare, 0.8), goal(record.P99),
 		resident, goal(record.StartKilled))
 	l.Length = 25 * time.Second // some ten times what the journals hold
+	return l
+}
+
+// filledLoad has partitions that fill at the same time: first at full speed, which lets journal and memory grow, then
+// at a rate that leaves the disk most of its time. The answers of that part should not depend on how many they are.
+func (b *brokers) filledLoad(partitions string) *record.Load {
+	paced := []string{"--partitions", partitions, "--rate", "450000"}
+	measure := func(ctx context.Context, c *record.Experiment, l *record.Load, v *record.Variant, round int) (
+		*record.Sample, error) {
+		p, err := b.begin(ctx, c, v, fmt.Sprintf("%s-%d", l.Name, round))
+		defer discard(p.n)
+		if err != nil {
+			return nil, err
+		}
+		full, err := p.run(ctx, "spread", "--partitions", partitions, "--max-bytes", "2GB", "--duration", "5m")
+		if err != nil {
+			return nil, err
+		}
+		s, err := c.LoadAt(ctx, p.n, shortFile, "spread", append(paced, "--duration", c.For(l).String())...)
+		if err == nil {
+			s.Figures = map[string]float64{record.Resident: record.Find(record.Resident).Of(full)}
+		}
+		return s, err
+	}
+	l := alone(0, "filled-"+partitions, "100 B × 64 per batch, 450 000 a second, over "+partitions+" partitions",
+		"bin/loadgen run bench/scenarios/"+shortFile+" --only spread "+strings.Join(paced, " "), both, measure,
+		goal(record.P99), goal(record.CPUPerMillion), most(record.Resident, 512<<20))
+	l.Length = 12 * time.Second // three checkpoints
 	return l
 }
 
