@@ -28,7 +28,7 @@ const (
 	defaultJournalMax  = 512 << 20
 	defaultCache       = 64 << 20
 	defaultOpenFiles   = 4096
-	defaultLapsFrom    = 512       // of more, the tails that wait for a whole checkpoint take over 512 MiB
+	defaultLapsFrom    = 512       // with more, the tails that wait for a whole checkpoint come near 512 MiB
 	defaultZeroCopyMin = 64 << 10  // below it a copy is cheaper than two more blocks
 	defaultThroughMin  = 256 << 10 // smaller ones gain less than a durable write of their own costs
 
