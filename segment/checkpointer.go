@@ -138,11 +138,14 @@ func (s *Shard) beginCheckpoint() {
 	}
 }
 
+// sinceCheckpoint is how many bytes were committed since the running one, or the last one, began.
+func (s *Shard) sinceCheckpoint() int64 { return int64(s.j.Committed() - s.checkpoint.committed) }
+
 // checkpointLags says that the journal fills faster than the logs are written, by more than a part of them. These
 // should be done when half of its room is gone: what is left is kept back, or needed while the records are written.
 func (s *Shard) checkpointLags(part int64) bool {
 	w := &s.checkpoint
-	logs, gone := int64(w.logs), int64(s.j.Committed()-w.committed)
+	logs, gone := int64(w.logs), s.sinceCheckpoint()
 	return w.waiting > 0 && 2*gone*logs > w.room*(logs-int64(w.waiting)+logs/part)
 }
 
@@ -153,7 +156,7 @@ func (s *Shard) checkpointNeeds(debt int64) (each float64, overdue bool) {
 	if w.waiting == 0 {
 		return 0, false
 	}
-	left := w.room/2 - int64(s.j.Committed()-w.committed)
+	left := w.room/2 - s.sinceCheckpoint()
 	return float64(debt) / float64(max(left, w.room/8, busyPiece)), left <= 0
 }
 

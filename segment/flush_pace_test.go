@@ -53,7 +53,7 @@ func TestOneShareForEachCommit(t *testing.T) {
 // Logs that are written to alike fill at the same time. Their segments are written all the same in a little beside
 // each commit, whether they are few or much waits; and all of it, when the commits end.
 func TestLogsThatFillTogether(t *testing.T) {
-	for _, logs := range []int32{8, 96} {
+	for logs, beside := range map[int32]uint64{8: calmPiece, 96: 4 * calmPiece} { // one piece while little waits
 		r := newRig(t, 0)
 		r.budget, r.o.JournalFile, r.o.JournalMax = 1<<30, 64<<20, 512<<20
 		r.topic(1, logs, DefaultConfig())
@@ -75,7 +75,7 @@ func TestLogsThatFillTogether(t *testing.T) {
 				r.now.Mono -= 900_000
 			}
 			r.now.Mono += 700_000
-			if n := s.stats.Flushed - flushed; n > 4*calmPiece || s.fl.running > 0 || s.fl.many {
+			if n := s.stats.Flushed - flushed; n > beside || s.fl.running > 0 || s.fl.many {
 				t.Fatalf("%d logs: %d bytes beside one commit; in batches: %v", logs, n, s.fl.many)
 			}
 			debt, _ := s.fl.debt()

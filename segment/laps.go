@@ -45,8 +45,7 @@ func (s *Shard) wantCheckpoint() {
 // lapDue is journal.Short for laps.
 func (s *Shard) lapDue() bool {
 	total, used := s.j.Size()
-	gone := int64(s.j.Committed() - s.checkpoint.committed)
-	return used > 0 && (gone >= total/lapPart || s.j.Exhausted() || s.nearlyFull())
+	return used > 0 && (s.sinceCheckpoint() >= total/lapPart || s.j.Exhausted() || s.nearlyFull())
 }
 
 // spaceLaps is called when one begins for the journal's sake. Most of a lap's work is for each log, however little that
