@@ -87,6 +87,9 @@ func (o *Options) sendMapped(fd int32, vec []iovec, w *work) (n int, errno unix.
 func sendfile(fd, file int32, off int64, n int) (int, unix.Errno) {
 	r, _, errno := unix.Syscall6(unix.SYS_SENDFILE, uintptr(fd), uintptr(file), uintptr(unsafe.Pointer(&off)),
 		uintptr(n), 0, 0)
+	if r == 0 && errno == 0 { // the file has become shorter: so a copy would end, too
+		return 0, unix.EFAULT
+	}
 	return int(r), errno
 }
 

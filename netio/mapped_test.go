@@ -12,7 +12,7 @@ import (
 )
 
 // TestSendMapped: pieces of a mapped file and of memory arrive in their order, however little the socket
-// takes at a time, and those of the file without a copy.
+// takes at a time, and those of the file without a copy. What the file does not have any more is an error.
 func TestSendMapped(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	data := bytes.Repeat([]byte("0123456789abcdefghijklm"), 100_000)
@@ -81,6 +81,17 @@ func TestSendMapped(t *testing.T) {
 		}
 		if n := h.ring.Uncopied(); n < uint64(len(want))/2 {
 			t.Errorf("only %d of %d bytes were not copied", n, len(want))
+		}
+	})
+
+	// Who was told of 0 bytes would send again, for ever.
+	if err := os.Truncate(name, 0); err != nil {
+		t.Fatal(err)
+	}
+	onEngines(t, o, func(t *testing.T, h *harness) {
+		from, _ := h.tcp()
+		if c := h.do(Op{Kind: OpSend, Fd: *from, Vec: vecOf(mem)}); c.Res != -int32(unix.EFAULT) {
+			t.Errorf("behind the file's end: %d", c.Res)
 		}
 	})
 }
