@@ -61,7 +61,7 @@ func (s *Shard) Next() clock.Instant {
 	if s.draining {
 		at = s.roundWake() // there are no more rounds of retention
 	}
-	at = min(at, s.rm.Next(s.now.Mono, s.draining), s.j.Next(s.draining && s.quiet()), s.nextWait(),
+	at = min(at, s.rm.Next(s.now.Mono, s.removalHaste()), s.j.Next(s.draining && s.quiet()), s.nextWait(),
 		s.rd.next(s.now.Mono), s.relocationWakes())
 	if s.fl.held() && !s.full {
 		at = min(at, s.fl.renew)

@@ -308,7 +308,7 @@ func (s *Shard) removed(segs []*seg, l removal.Left) {
 	for _, g := range segs {
 		s.nameless(g)
 	}
-	s.rm.Add(l.Paths...)
+	s.rm.Take(s.now.Mono, l)
 	s.noteRemoval(l.Err)
 }
 
@@ -320,9 +320,19 @@ func (s *Shard) noteRemoval(err error) {
 
 // removeTurn starts the next step when it is due.
 func (s *Shard) removeTurn() {
-	if step := s.rm.Step(s.o.FS, s.now.Mono, s.full || s.draining); step != nil {
+	if step := s.rm.Step(s.o.FS, s.now.Mono, s.removalHaste()); step != nil {
 		s.job(jobStep, nil, func() any { return step() })
 	}
+}
+
+func (s *Shard) removalHaste() removal.Haste {
+	switch {
+	case s.draining:
+		return removal.ForStop
+	case s.full:
+		return removal.ForSpace
+	}
+	return removal.Calm
 }
 
 // allRemoved says that nothing is left to delete.

@@ -135,8 +135,9 @@ func TestLateJobs(t *testing.T) {
 		t.Fatal(err)
 	}
 	var q removal.Queue
-	if r := removal.Segments(s.o.FS, &s.shared.owners, []partdir.Segment{was}, q.Budget(1)); r.Err != nil || len(r.Paths) > 0 {
-		t.Fatal(r)
+	left := removal.Segments(s.o.FS, &s.shared.owners, []partdir.Segment{was}, q.Budget(1))
+	if q.Take(1, left); left.Err != nil || !q.Empty() {
+		t.Fatal(left)
 	}
 	r.settle()
 	if s.Err() != nil {

@@ -49,6 +49,14 @@ func (m *Mem) Pages(name string, _ int64, still bool) Pages {
 	return &memPages{m: m, name: name, still: still}
 }
 
+// HasPages is part of FS.
+func (m *Mem) HasPages(name string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	n := m.find(name)
+	return slices.ContainsFunc(m.mapped, func(p *memPages) bool { return p.n == n })
+}
+
 // Fill reads.
 func (p *memPages) Fill(off, n int64, _ bool) ([]byte, time.Duration, error) {
 	p.m.mu.Lock()

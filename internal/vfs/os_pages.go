@@ -29,6 +29,7 @@ type osPages struct {
 	fd       int
 	mem      []byte
 	reserved []byte // mem lies in it, at a multiple of a huge page
+	file     inode
 	written  unix.Timespec
 }
 
@@ -36,6 +37,23 @@ type osPages struct {
 func (osFS) Pages(name string, size int64, still bool) Pages {
 	return &osPages{name: name, size: size, still: still, fd: -1}
 }
+
+// HasPages is part of FS.
+func (osFS) HasPages(name string) bool {
+	var st unix.Stat_t
+	all := regions.all.Load()
+	return all != nil && unix.Stat(name, &st) == nil &&
+		slices.ContainsFunc(*all, func(r region) bool { return r.file == inodeOf(&st) })
+}
+
+// inode is a file, whatever its name.
+type inode struct{ device, number uint64 }
+
+func inodeOf(st *unix.Stat_t) inode { return inode{st.Dev, st.Ino} }
+
+// pageSize is that of the kernels whose pages are used in place. With larger ones, pagemap has other places, and huge
+// pages are more than a window.
+const pageSize = 4096
 
 // pagemap tells which pages of this process are mapped. The kernel takes a page out of all mappings
 // before it gives it up, and puts it back only when somebody touches it: so one that is still mapped
@@ -48,7 +66,7 @@ func (p *osPages) open() error {
 	if p.mem != nil {
 		return nil
 	}
-	if _, err := pagemap(); err != nil {
+	if _, err := pagemap(); err != nil || unix.Getpagesize() != pageSize {
 		return errors.Join(ErrNoPages, err)
 	}
 	fd, err := openFd(p.name, unix.O_RDONLY|unix.O_CLOEXEC)
@@ -60,7 +78,7 @@ func (p *osPages) open() error {
 		return err
 	}
 	p.fd = fd
-	regions.add(region{uintptr(unsafe.Pointer(&p.mem[0])), uintptr(len(p.mem)), int32(fd)})
+	regions.add(region{uintptr(unsafe.Pointer(&p.mem[0])), uintptr(len(p.mem)), int32(fd), p.file})
 	return nil
 }
 
@@ -84,7 +102,7 @@ func (p *osPages) mapFile(fd int) error {
 	}
 	mem := unsafe.Slice((*byte)(at), p.size)
 	_ = unix.Madvise(mem, unix.MADV_HUGEPAGE) // a wish
-	p.mem, p.written = mem, st.Mtim
+	p.mem, p.file, p.written = mem, inodeOf(&st), st.Mtim
 	return nil
 }
 
@@ -174,7 +192,7 @@ func (p *osPages) look() (size int64, touched bool) {
 
 // Here looks at the mapping.
 func (p *osPages) Here(mem []byte) bool {
-	const size, word, present = 4096, 8, 1 << 63
+	const size, word, present = pageSize, 8, 1 << 63
 	var pages [PageWindow / size]uint64
 	fd, err := pagemap()
 	if err != nil {
@@ -229,6 +247,7 @@ func (p *osPages) Close() error {
 type region struct {
 	at, size uintptr
 	fd       int32
+	file     inode
 }
 
 // regionList is read by every core and written by helpers: it is replaced as a whole.

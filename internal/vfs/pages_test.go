@@ -50,7 +50,15 @@ func TestPages(t *testing.T) {
 		if !bytes.Equal(a, data[:PageWindow]) {
 			t.Fatal("what is cold is lost")
 		}
-		must(t, p.Close())
+		moved := filepath.Join(dir, "b")
+		must(t, f.Rename(name, moved))
+		must(t, f.WriteFile(name, nil))
+		if !f.HasPages(moved) || f.HasPages(name) {
+			t.Fatal("pages are a name's, not a file's")
+		}
+		if must(t, p.Close()); f.HasPages(moved) {
+			t.Fatal("pages after their end")
+		}
 
 		if _, _, err := f.Pages(filepath.Join(dir, "none"), 5, true).Fill(0, 5, true); !errors.Is(err, syscall.ENOENT) {
 			t.Fatalf("of no file: %v", err)

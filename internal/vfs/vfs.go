@@ -138,6 +138,8 @@ type FS interface {
 	// Pages are the first size bytes of a file, or as many as it has, as the page cache has them. still:
 	// nobody writes to it any more. Nothing is opened before the first Fill.
 	Pages(name string, size int64, still bool) Pages
+	// HasPages says whether any of a file, by whatever name, were filled in this process and are not closed.
+	HasPages(name string) bool
 }
 
 // Pages are a file's bytes in memory that is the kernel's: it may take them back at any moment, and
@@ -158,6 +160,7 @@ type Pages interface {
 }
 
 // PageWindow is how much of a file Fill had best be asked for, from a multiple of it on: one huge page.
+// The page cache has no larger ones.
 const PageWindow = 2 << 20
 
 // ErrNoPages says that a file's pages cannot be used in place.

@@ -19,60 +19,112 @@ const (
 	mostFiles = 256
 	// pause is between two steps.
 	pause = 20 * time.Millisecond
+	// A file that is still read is looked at again so often, and waited for so long: Kafka's file.delete.delay.ms.
+	lookAgain = 100 * time.Millisecond
+	patience  = time.Minute
 )
 
 // Queue is what has to go.
 type Queue struct {
-	paths   []string // files, and directories with all that is in them
-	running bool     // a step is
+	due     []target
+	held    []target      // by readers
+	again   clock.Instant // when those are due
+	running bool          // a step is
 	next    clock.Instant
+}
+
+// target is a file, or a directory with all that is in it.
+type target struct {
+	path  string
+	until clock.Instant // readers are waited for; Never before one was met
+}
+
+func targets(paths []string) []target {
+	all := make([]target, len(paths))
+	for i, path := range paths {
+		all[i] = target{path, clock.Never}
+	}
+	return all
 }
 
 // Left is what a job that deletes leaves to do.
 type Left struct {
-	Paths []string
-	Err   error
+	due, held []target
+	Err       error
 }
 
 // Add deletes files and directories later, whose names say already that they go.
-func (q *Queue) Add(paths ...string) { q.paths = append(q.paths, paths...) }
+func (q *Queue) Add(paths ...string) { q.due = append(q.due, targets(paths)...) }
+
+// Take does so with what Segments or Partitions have left.
+func (q *Queue) Take(now clock.Instant, l Left) {
+	q.due = append(q.due, l.due...)
+	q.hold(now, l.held)
+}
+
+func (q *Queue) hold(now clock.Instant, held []target) {
+	if len(q.held) == 0 {
+		q.again = now.Add(lookAgain)
+	}
+	for _, t := range held {
+		q.held = append(q.held, target{t.path, min(t.until, now.Add(patience))})
+	}
+}
 
 // Empty says that nothing is left to delete.
-func (q *Queue) Empty() bool { return len(q.paths) == 0 && !q.running }
+func (q *Queue) Empty() bool { return len(q.due)+len(q.held) == 0 && !q.running }
 
 // Budget is how much a job may delete that begins now.
 func (q *Queue) Budget(now clock.Instant) Budget {
-	if !q.Empty() || now < q.next {
+	if len(q.due) > 0 || q.running || now < q.next {
 		return Budget{}
 	}
 	q.next = now.Add(pause)
-	return Budget{MostBytes, mostFiles}
+	return Budget{MostBytes, mostFiles, now}
 }
 
-// Step is the next job when it is due, or nil. With hurry there is no pause: somebody waits for it.
-func (q *Queue) Step(files vfs.FS, now clock.Instant, hurry bool) func() Left {
-	if q.running || len(q.paths) == 0 || now < q.next && !hurry {
+// Haste is who waits for the queue.
+type Haste uint8
+
+// Each includes those before.
+const (
+	Calm     Haste = iota
+	ForSpace       // there is no pause between steps
+	ForStop        // readers are not waited for
+)
+
+// Step is the next job when it is due, or nil.
+func (q *Queue) Step(files vfs.FS, now clock.Instant, haste Haste) func() Left {
+	if now < q.Next(now, haste) {
 		return nil
 	}
 	q.running = true
-	paths := q.paths
-	q.paths = nil
-	return func() Left { return some(files, paths, Budget{MostBytes, mostFiles}) }
+	due, b := q.due, Budget{MostBytes, mostFiles, now}
+	if haste == ForStop {
+		b.now = clock.Never
+	}
+	if q.due = nil; b.now >= q.again {
+		due, q.held = append(due, q.held...), nil
+	}
+	return func() Left { return some(files, due, b) }
 }
 
 // Stepped takes its answer.
 func (q *Queue) Stepped(now clock.Instant, l Left) {
 	q.running = false
 	q.next = now.Add(pause)
-	q.paths = append(l.Paths, q.paths...)
+	q.due = append(l.due, q.due...)
+	q.hold(now, l.held)
 }
 
 // Next is when Step has something to do.
-func (q *Queue) Next(now clock.Instant, hurry bool) clock.Instant {
+func (q *Queue) Next(now clock.Instant, haste Haste) clock.Instant {
 	switch {
-	case len(q.paths) == 0 || q.running:
+	case q.running || q.Empty():
 		return clock.Never
-	case hurry:
+	case len(q.due) == 0 && haste < ForStop:
+		return max(q.again, q.next)
+	case haste > Calm:
 		return now
 	}
 	return q.next
@@ -83,9 +135,9 @@ func (q *Queue) Next(now clock.Instant, hurry bool) clock.Instant {
 func Segments(files vfs.FS, owners *partdir.Owners, gone []partdir.Segment, b Budget) Left {
 	paths, err := rename(files, owners, gone)
 	if err != nil {
-		return Left{paths, err}
+		return Left{due: targets(paths), Err: err}
 	}
-	return some(files, paths, b)
+	return some(files, targets(paths), b)
 }
 
 // Directory is that of a dropped topic's partition.
@@ -114,7 +166,7 @@ func Partitions(files vfs.FS, owners *partdir.Owners, gone []Directory, b Budget
 			paths = slices.DeleteFunc(paths, func(path string) bool { return filepath.Dir(path) == dir })
 		}
 	}
-	l := some(files, paths, b)
+	l := some(files, targets(paths), b)
 	l.Err = cmp.Or(failed, l.Err)
 	return l
 }
@@ -123,65 +175,81 @@ func Partitions(files vfs.FS, owners *partdir.Owners, gone []Directory, b Budget
 type Budget struct {
 	bytes int64
 	files int
+	now   clock.Instant
 }
+
+// outcome is how far a step has come with a target.
+type outcome uint8
+
+const (
+	removed    outcome = iota // or never will be
+	unfinished                // the budget is used up
+	stillRead                 // all that is left of it is
+)
 
 // some deletes from the front of the list until the budget is used up, and
 // returns what is left. What cannot be deleted is dropped, with the first error.
-func some(files vfs.FS, paths []string, b Budget) (l Left) {
-	for len(paths) > 0 && b.bytes > 0 && b.files > 0 {
-		over, one := b.remove(files, paths[0])
-		if l.Err == nil {
-			l.Err = one
-		}
-		if !over && one == nil {
+func some(files vfs.FS, due []target, b Budget) (l Left) {
+	for ; len(due) > 0 && b.bytes > 0 && b.files > 0; due = due[1:] {
+		how, err := b.remove(files, due[0])
+		if l.Err = cmp.Or(l.Err, err); how == unfinished {
 			break
 		}
-		paths = paths[1:]
+		if how == stillRead {
+			l.held = append(l.held, due[0])
+		}
 	}
-	l.Paths = paths
+	l.due = due
 	return l
 }
 
 // remove deletes a file or a directory, or what it may of it.
-func (b *Budget) remove(files vfs.FS, path string) (over bool, err error) {
-	info, err := files.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return true, nil
-	}
+func (b *Budget) remove(files vfs.FS, t target) (outcome, error) {
+	info, err := files.Stat(t.path)
 	if err != nil {
-		return true, err
+		return removed, notMissing(err)
 	}
 	if !info.IsDir() {
-		return b.removeFile(files, path, info.Size())
+		return b.removeFile(files, t, info.Size())
 	}
-	names, err := files.List(path)
+	names, err := files.List(t.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return true, err
+		return removed, err
 	}
+	read := false
 	for _, name := range names {
 		if b.bytes <= 0 || b.files <= 0 {
-			return false, nil
+			return unfinished, nil
 		}
-		if over, err := b.remove(files, filepath.Join(path, name)); !over || err != nil {
-			return over, err
+		how, err := b.remove(files, target{filepath.Join(t.path, name), t.until})
+		if how == unfinished || err != nil {
+			return how, err
 		}
+		read = read || how == stillRead
 	}
-	b.files--
-	return true, files.RemoveAll(path)
+	if b.files--; read {
+		return stillRead, nil
+	}
+	return removed, files.RemoveAll(t.path)
 }
 
 // removeFile unlinks a file, or shortens it when it is larger than what may go.
-func (b *Budget) removeFile(files vfs.FS, path string, size int64) (over bool, err error) {
-	b.files--
+func (b *Budget) removeFile(files vfs.FS, t target, size int64) (outcome, error) {
 	if size <= b.bytes {
-		b.bytes -= size
-		return true, notMissing(files.Remove(path))
+		b.bytes, b.files = b.bytes-size, b.files-1
+		return removed, notMissing(files.Remove(t.path))
 	}
-	if err := vfs.Resize(files, path, vfs.ReadWrite, size-b.bytes); err != nil {
-		return true, notMissing(err)
+	if b.now < t.until && files.HasPages(t.path) { // I3; it takes no budget, or many such would keep it from others
+		return stillRead, nil
 	}
-	b.bytes = 0
-	return false, nil
+	keep := size - b.bytes
+	keep += -keep & (vfs.PageWindow - 1) // I4
+	if b.bytes = 0; keep < size {
+		if err := vfs.Resize(files, t.path, vfs.ReadWrite, keep); err != nil {
+			return removed, notMissing(err)
+		}
+	}
+	return unfinished, nil
 }
 
 func notMissing(err error) error {

@@ -3,7 +3,9 @@ package removal
 import (
 	"fmt"
 	"testing"
+	"time"
 
+	"millrace/internal/clock"
 	"millrace/internal/vfs"
 )
 
@@ -51,9 +53,9 @@ func TestRemoveInSteps(t *testing.T) {
 	}
 	used := mem.Used()
 	n := 0
-	for left := paths; len(left) > 0; n++ {
-		l := some(files, left, Budget{MostBytes, mostFiles})
-		if left = l.Paths; l.Err != nil {
+	for left := targets(paths); len(left) > 0; n++ {
+		l := some(files, left, Budget{MostBytes, mostFiles, 0})
+		if left = l.due; l.Err != nil {
 			t.Fatal(l.Err)
 		}
 		if n > 5000 {
@@ -65,5 +67,81 @@ func TestRemoveInSteps(t *testing.T) {
 	}
 	if files.largest > MostBytes || n < 8 {
 		t.Fatalf("%d bytes at once, %d steps for %d", files.largest, n, used)
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestWholePagesStay: whatever was deleted before in the same step, a file ends where a page does (I4).
+func TestWholePagesStay(t *testing.T) {
+	for _, before := range []int64{0, 1, vfs.PageWindow + 1, MostBytes - 1} {
+		mem := vfs.NewMem(1)
+		must(t, vfs.Resize(mem, "/a", vfs.Create, before))
+		const size = 3*MostBytes + 12345
+		must(t, vfs.Resize(mem, "/b", vfs.Create, size))
+		for due := targets([]string{"/a", "/b"}); len(due) > 0; {
+			used := sizeOf(mem, "/a") + sizeOf(mem, "/b")
+			due = some(mem, due, Budget{MostBytes, mostFiles, 0}).due
+			if n := sizeOf(mem, "/b"); n != size && n%vfs.PageWindow != 0 || used-n > MostBytes {
+				t.Fatalf("after a file of %d: %d bytes are left of %d", before, n, used)
+			}
+		}
+	}
+}
+
+func sizeOf(files vfs.FS, name string) int64 {
+	if info, err := files.Stat(name); err == nil {
+		return info.Size()
+	}
+	return 0
+}
+
+// TestReadFilesWait: until their pages are closed, a minute is over or the broker stops; others go meanwhile (I3).
+func TestReadFilesWait(t *testing.T) {
+	const size, name = 2 * MostBytes, "/d/read"
+	for _, c := range []struct {
+		name   string
+		haste  Haste
+		closed time.Duration // 0: never
+		gone   time.Duration
+	}{
+		{"the reader leaves", Calm, 5 * time.Second, 5 * time.Second},
+		{"it stays", Calm, 0, patience},
+		{"on a full disk", ForSpace, 0, patience},
+		{"at a stop", ForStop, 0, 0},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			mem := vfs.NewMem(1)
+			must(t, mem.MkdirAll("/d"))
+			for _, name := range []string{name, "/d/unread", "/other"} {
+				must(t, vfs.Resize(mem, name, vfs.Create, size))
+			}
+			pages := mem.Pages(name, size, true)
+			_, _, err := pages.Fill(0, 1, false)
+			must(t, err)
+			var q Queue
+			q.Add("/d", "/other")
+			now, steps := clock.Instant(0), 0
+			for ; !q.Empty(); steps++ {
+				now = max(now, q.Next(now, c.haste))
+				since := now.Sub(0)
+				if c.closed > 0 && since >= c.closed {
+					must(t, pages.Close())
+				}
+				q.Stepped(now, q.Step(mem, now, c.haste)())
+				others := sizeOf(mem, "/d/unread") + sizeOf(mem, "/other")
+				if since < c.gone && sizeOf(mem, name) != size || since > time.Second && others > 0 || steps > 1000 {
+					t.Fatalf("after %v and %d steps: %d bytes of it, %d of others", since, steps, sizeOf(mem, name), others)
+				}
+			}
+			if _, err := mem.Stat("/d"); err == nil || now.Sub(0) > c.gone+time.Second {
+				t.Errorf("over after %v: %v", now.Sub(0), err)
+			}
+		})
 	}
 }

@@ -1,0 +1,114 @@
+package broker
+
+import (
+	"bufio"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/protocol/batch"
+)
+
+// Old records go to sockets as the page cache's own pages, and a large file is deleted by shortening it. Answers that
+// slow readers have yet to take must not suffer from that, wherever they wait.
+
+// The broker is done with the answers: sockets have them.
+func TestRemovalUnderSockets(t *testing.T) {
+	const batches = 100
+	onEngines(t, func(t *testing.T, io string) {
+		p, adm := withOldSegment(t, io, batches, 700_000)
+		var readers []func()
+		for offset := range int64(batches) {
+			readers = append(readers, slowReader(t, p, offset))
+		}
+		_, err := adm.DeleteRecords(within(t, time.Minute), kadm.Offsets{"old": {0: {Topic: "old", At: batches}}})
+		must(t, err)
+		awaitNone(t, p, "old-0/00000000000000000000.*")
+		for _, finish := range readers {
+			finish()
+		}
+	})
+}
+
+// The answer is more than a socket takes. The file stays for it, holds no other up, and goes after it.
+func TestRemovalUnderAnswer(t *testing.T) {
+	const batches = 4
+	onEngines(t, func(t *testing.T, io string) {
+		p, adm := withOldSegment(t, io, batches, 12_000_000)
+		finish := slowReader(t, p, batches-1)
+		for _, topic := range []string{"old", "next"} {
+			_, err := adm.DeleteTopic(within(t, time.Minute), topic)
+			must(t, err)
+		}
+		awaitNone(t, p, "next-0*")
+		finish()
+		awaitNone(t, p, "old-0*")
+		await(t, "no deleted file is open or mapped", func() bool { return !holdsDeleted(t, p) })
+	})
+}
+
+// withOldSegment is a broker with nothing in memory. The topic "old" has a sealed segment of so many batches of a size,
+// "next" a byte.
+func withOldSegment(t *testing.T, io string, batches, size int) (*Process, *kadm.Client) {
+	args := []string{"--cores", "1", "--io", io}
+	p := Start(t, "", args...)
+	c, writer, req := client(t, p), p.Dial(t), produceOne("old", size)
+	createTopic(t, c, "old", 1, map[string]string{
+		"segment.bytes": fmt.Sprint(batches*size + size/2), "max.message.bytes": fmt.Sprint(2 * size)})
+	for range batches + 1 {
+		exchange(t, writer, req)
+	}
+	createTopic(t, c, "next", 1, nil)
+	exchange(t, writer, produceOne("next", 1))
+	p = p.Again(t, false, args...)
+	return p, kadm.NewClient(client(t, p))
+}
+
+// slowReader asks for one batch of "old", and returns when the answer has begun. finish takes the rest.
+func slowReader(t *testing.T, p *Process, offset int64) (finish func()) {
+	conn, req := p.Dial(t), fetchAll("old")
+	req.MaxBytes, req.Topics[0].Partitions[0].FetchOffset = 1, offset
+	sendRequest(t, conn, req)
+	in := bufio.NewReader(conn)
+	_, err := in.Peek(1)
+	must(t, err)
+	return func() {
+		v, _, err := batch.Next(receive(t, in, req).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches)
+		if err != nil || v.BaseOffset() != offset || !v.CheckCRC() {
+			t.Errorf("the batch at offset %d is damaged: %v", offset, err)
+		}
+	}
+}
+
+// awaitNone waits until no file of partitions has such a name.
+func awaitNone(t *testing.T, p *Process, pattern string) {
+	t.Helper()
+	await(t, pattern+" is gone", func() bool {
+		names, err := filepath.Glob(filepath.Join(p.Dir, "log", pattern))
+		must(t, err)
+		return len(names) == 0
+	})
+}
+
+// holdsDeleted says whether the process keeps the space of a segment that has no name any more.
+func holdsDeleted(t *testing.T, p *Process) bool {
+	maps, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.Pid()))
+	must(t, err)
+	held := strings.Split(string(maps), "\n")
+	fds, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", p.Pid()))
+	must(t, err)
+	for _, fd := range fds {
+		name, _ := os.Readlink(fd) // it may be closed by now
+		held = append(held, name)
+	}
+	return slices.ContainsFunc(held, func(name string) bool {
+		return strings.Contains(name, filepath.Join(p.Dir, "log")) && strings.HasSuffix(name, "(deleted)")
+	})
+}
