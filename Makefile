@@ -25,7 +25,7 @@ ARCHS ?= amd64 arm64
 ARGS ?=
 # Packages under test at the same time: they start brokers, and the brokers share the machine.
 JOBS ?= 2
-# make chaos: the fault (kill, power, eio, enospc, recreate, storm), how often, and the engine
+# make chaos: the fault (kill, power, eio, enospc, recreate, storm, large), how often, and the engine
 # (uring, epoll, both in alternation). make soak: for how many minutes.
 F ?= kill
 N ?= 100
@@ -140,7 +140,7 @@ sim-replay: ## one seed of the simulation, twice, with its trace: SEED=n
 mutants: ## deliberately wrong variants of the code: the simulation must catch each
 	go run -tags mutants ./test/sim -mutants -budget $(BUDGET)
 
-chaos: build ## faults against the real broker: F=kill, power, eio, enospc, recreate or storm, N=100
+chaos: build ## faults against the real broker: F=kill, power, eio, enospc, recreate, storm or large, N=100
 	go run ./test/chaos -f $(F) -n $(N) -io $(IO) -bin bin/millrace
 	$(if $(filter power,$(F)),go run ./test/chaos -f power -n 40 -io $(IO) -mutant)
 	$(if $(filter eio,$(F)),go run ./test/chaos -f eio -n 6 -fs ext4 -io $(IO) -mutant)

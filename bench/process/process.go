@@ -244,3 +244,20 @@ func (p *Process) Status(name string) (n int64, err error) {
 	}
 	return n, err
 }
+
+// Deleted are the segments that it has open or mapped, though they have no name any more: their space is not free.
+func (p *Process) Deleted() (names []string) {
+	maps, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.Pid())) // one that has ended has none
+	held := strings.Split(string(maps), "\n")
+	fds, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", p.Pid()))
+	for _, fd := range fds {
+		name, _ := os.Readlink(fd)
+		held = append(held, name)
+	}
+	for _, name := range held {
+		if strings.Contains(filepath.Base(name), ".log") && strings.HasSuffix(name, " (deleted)") {
+			names = append(names, name)
+		}
+	}
+	return names
+}

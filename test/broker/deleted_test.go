@@ -3,10 +3,7 @@ package broker
 import (
 	"bufio"
 	"fmt"
-	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -50,7 +47,7 @@ func TestRemovalUnderAnswer(t *testing.T) {
 		awaitNone(t, p, "next-0*")
 		finish()
 		awaitNone(t, p, "old-0*")
-		await(t, "no deleted file is open or mapped", func() bool { return !holdsDeleted(t, p) })
+		await(t, "no deleted file is open or mapped", func() bool { return len(p.Deleted()) == 0 })
 	})
 }
 
@@ -94,21 +91,5 @@ func awaitNone(t *testing.T, p *Process, pattern string) {
 		names, err := filepath.Glob(filepath.Join(p.Dir, "log", pattern))
 		must(t, err)
 		return len(names) == 0
-	})
-}
-
-// holdsDeleted says whether the process keeps the space of a segment that has no name any more.
-func holdsDeleted(t *testing.T, p *Process) bool {
-	maps, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.Pid()))
-	must(t, err)
-	held := strings.Split(string(maps), "\n")
-	fds, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", p.Pid()))
-	must(t, err)
-	for _, fd := range fds {
-		name, _ := os.Readlink(fd) // it may be closed by now
-		held = append(held, name)
-	}
-	return slices.ContainsFunc(held, func(name string) bool {
-		return strings.Contains(name, filepath.Join(p.Dir, "log")) && strings.HasSuffix(name, "(deleted)")
 	})
 }

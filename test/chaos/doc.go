@@ -1,7 +1,7 @@
 // Command chaos runs the real broker under load, breaks it many times, and lets
 // package checker judge what clients saw.
 //
-//	go run ./test/chaos -f kill|power|eio|enospc|recreate|storm|soak|cluster -n N -io uring|epoll|both
+//	go run ./test/chaos -f kill|power|eio|enospc|recreate|storm|large|soak|cluster -n N -io uring|epoll|both
 //
 //	kill      kill -9 at random moments over one data directory; engines and the number
 //	          of cores change from life to life
@@ -16,6 +16,8 @@
 //	recreate  a topic is deleted and created again under load, with a kill -9 in it
 //	storm     kill -9 amid CreateTopics, DeleteTopics, CreatePartitions: what was
 //	          acknowledged stands, and the disk holds no more than the metadata says
+//	large     segments of 50 MB are deleted, compacted, moved and taken out of memory while
+//	          slow readers have answers from them: each is whole, and the space comes back
 //	soak      mixed load with retention and clean restarts, N minutes: nothing lost, and
 //	          memory, descriptors, goroutines and threads do not grow
 //	cluster   three brokers, each with a network namespace and a disk of its own, N runs of

@@ -65,11 +65,12 @@ var faults = map[string]func(*trial, context.Context) error{
 	"recreate": (*trial).recreate,
 	"cluster":  (*trial).cluster,
 	"storm":    (*trial).storm,
+	"large":    (*trial).large,
 }
 
 func main() {
 	var o options
-	flag.StringVar(&o.fault, "f", "kill", "kill, power, eio, enospc, recreate, storm, soak, cluster")
+	flag.StringVar(&o.fault, "f", "kill", "kill, power, eio, enospc, recreate, storm, large, soak, cluster")
 	flag.IntVar(&o.rounds, "n", 20, "how often; soak: how many minutes")
 	flag.StringVar(&o.io, "io", "both", "uring, epoll, both in alternation")
 	flag.StringVar(&o.durability, "durability", "fsync", "fsync or write")
