@@ -12,6 +12,7 @@ type readTable struct {
 	parked     int // plans of this core's own that wait
 	woken      []*readSub
 	pinBlocked []*partition // with reads that got nothing, because readers hold too much
+	beyond     beyondEnd
 }
 
 // pinnedPiece is how large answers may get while readers hold much of the hot tail:
@@ -103,7 +104,7 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 			b.watch(s, i, part)
 		}
 	case segment.Cold:
-		if s.cold == coldMax {
+		if s.cold >= coldMax {
 			return
 		}
 		var id uint32
@@ -117,10 +118,7 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 		s.cold++
 		c.stats.ColdReads++
 	case segment.Below, segment.Above:
-		if r.code = protocol.OffsetOutOfRange; !c.sure(part) { // the client would give its position up for that
-			r.code = protocol.NotLeaderOrFollower
-		}
-		c.stats.FailedFetch++
+		b.refuseOffset(c, s, i, part, where)
 	case segment.AtEnd:
 		b.watch(s, i, part)
 	}

@@ -58,7 +58,7 @@ type readSub struct {
 	extents    []segment.Extent
 	aborted    []segment.Abort
 	maxBytes   int
-	cold       int // reads under way
+	cold       int // reads under way, and those beyond the end that wait for the controller
 	bytes      int
 	watchAll   bool // partitions with too little are waited for, too
 	notified   bool

@@ -59,6 +59,7 @@ type Members struct {
 	Leader    protocol.NodeID
 	Term      uint64
 	Committed uint64
+	Image     uint64   // index of its image
 	List      []Server // by node
 }
 

@@ -158,4 +158,6 @@ const (
 	OpenEarly = false
 	// NoLease: a leader that the controller does not answer goes on with acks=1.
 	NoLease = false
+	// BeyondUnasked: a leader says that an offset is beyond the end without asking whether it still leads.
+	BeyondUnasked = false
 )

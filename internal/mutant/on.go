@@ -23,7 +23,7 @@ var (
 	RemovalEarly, ExpandEarly, HighBelowMin                bool
 	AckStaged, AckRefused, HighBeforeCut                   bool
 	NeverDiverge, OldGeneration, OpenEarly                 bool
-	NoLease                                                bool
+	NoLease, BeyondUnasked                                 bool
 )
 
 // Mutant is one wrong variant.
@@ -60,6 +60,7 @@ var All = []Mutant{
 	{"ack-staged", &AckStaged}, {"ack-refused", &AckRefused}, {"high-before-cut", &HighBeforeCut},
 	{"never-diverge", &NeverDiverge}, {"old-generation", &OldGeneration}, {"open-early", &OpenEarly},
 	{"no-lease", &NoLease},
+	{"beyond-unasked", &BeyondUnasked},
 }
 
 // Use switches m on, and all others off.

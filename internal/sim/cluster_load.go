@@ -100,7 +100,8 @@ func (c *clusterRun) read() {
 		k.fetch(anyOf(c, c.nodes), p, at[p], func(r *batch.Record, value string) {
 			c.w.Tally[Consumed]++
 			c.tell(p, r.Offset, value)
-		}, func(next, _ int64, _ protocol.Code) {
+		}, func(next, _ int64, code protocol.Code) {
+			c.check(code != protocol.OffsetOutOfRange, "%v: offset %d, to which it was read, is out of range", p, at[p])
 			at[p] = next
 			done()
 		})

@@ -178,7 +178,13 @@ func (m *listMember) Close() error { return nil }
 func (m *listMember) Figures() raftmeta.QuorumFigures { return raftmeta.QuorumFigures{Leader: -1} }
 
 func (m *listMember) Describe(done func(raftmeta.Members, error)) {
-	done(raftmeta.Members{}, raftmeta.ErrNoLeader)
+	c := m.node.run
+	if !c.list.reachable(m.node.id) {
+		done(raftmeta.Members{}, raftmeta.ErrNoLeader)
+		return
+	}
+	seen := raftmeta.Members{Image: c.list.last().Index()}
+	m.after(c.list.delay()/4, func() { done(seen, nil) })
 }
 
 func (m *listMember) SetVoter(_ protocol.NodeID, _ [16]byte, _ bool, done func(raftmeta.Item)) {

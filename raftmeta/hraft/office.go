@@ -150,7 +150,7 @@ func (n *Node) heard(from peerport.Hello, h *Beat) (raftmeta.Lease, error) {
 
 func (n *Node) describe() raftmeta.Members {
 	o, r := &n.office, n.raft()
-	m := raftmeta.Members{Leader: n.o.Node, Term: r.CurrentTerm(), Committed: r.CommitIndex()}
+	m := raftmeta.Members{Leader: n.o.Node, Term: r.CurrentTerm(), Committed: r.CommitIndex(), Image: n.Image().Index()}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	at := time.Now().UnixMilli()

@@ -297,6 +297,32 @@ func TestLeaderHints(t *testing.T) {
 	}
 }
 
+// A leader asks the controller before it says so; the fetch's other partitions are served with that answer.
+func TestBeyondTheEndInACluster(t *testing.T) {
+	c := planTrio(t).start()
+	c.written("-r 3")
+	for _, n := range c.Nodes {
+		await(t, "what it leads is out of range", func() bool {
+			m, err := n.Metadata()
+			must(t, err)
+			req, led := waitingFetch("plain", 0), []kmsg.FetchRequestTopicPartition(nil)
+			for _, p := range m.Topics[0].Partitions {
+				part := req.Topics[0].Partitions[0]
+				if part.Partition = p.Partition; p.Leader == n.ID {
+					led = append(led, part)
+				}
+			}
+			if len(led) == 0 {
+				return false
+			}
+			led[len(led)-1].FetchOffset, req.Topics[0].Partitions = 1001, led
+			got := exchange(t, dial(t, n.Addr), req).(*kmsg.FetchResponse).Topics[0].Partitions
+			return got[len(got)-1].ErrorCode == int16(protocol.OffsetOutOfRange) &&
+				(len(got) == 1 || len(got[0].RecordBatches) > 0)
+		})
+	}
+}
+
 // sources notes which brokers a client has had records from.
 type sources struct{ bits atomic.Int32 }
 
