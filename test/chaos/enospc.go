@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
+	"millrace/internal/vfs"
 	"millrace/test/checker"
 	"millrace/test/traffic"
 )
@@ -67,8 +68,10 @@ func (b *ballast) fill() error {
 	return nil
 }
 
-// drop gives the space back.
-func (b *ballast) drop() error { return os.Remove(b.name) }
+// drop gives the space back, for good: else a power loss that follows fills the disk again.
+func (b *ballast) drop() error {
+	return errors.Join(os.Remove(b.name), vfs.OS().SyncDir(filepath.Dir(b.name)))
+}
 
 // filler writes large records as fast as it can, and gives up at the first refusal.
 type filler struct {
