@@ -14,29 +14,30 @@ if env["INSTANCE"]:
 if env["PROTOCOL"] == "classic":
     conf |= {"heartbeat.interval.ms": 500, "session.timeout.ms": 10000, "partition.assignment.strategy": "range"}
 
-stop, refused = threading.Event(), threading.Event()
+stop, refused = threading.Event(), False
 
 
-def committed(err, partitions):
-    for e in [err] + [p.error for p in partitions]:
-        if e is not None and e.code() != KafkaError._NO_OFFSET:
-            print("commit:", e, file=sys.stderr)
-            refused.set()
+def commit(c):
+    """Says whether it worked. One at a time: librdkafka sends a commit again as it was, also after a later one."""
+    try:
+        errors = [p.error for p in c.commit(asynchronous=False)]
+    except KafkaException as e:
+        errors = [e.args[0]]
+    errors = [e for e in errors if e is not None and e.code() != KafkaError._NO_OFFSET]
+    if errors:
+        print("commit:", errors, file=sys.stderr)
+    return not errors
 
 
 threading.Thread(target=lambda: (sys.stdin.readline(), stop.set()), daemon=True).start()
-c, had = Consumer(conf | {"on_commit": committed}), ""
+c, had = Consumer(conf), ""
 c.subscribe([env["IN"]])
 while not stop.is_set():
     records = [m for m in c.consume(500, 0.1) if m.error() is None]
     for m in records:
         print("READ", m.value().decode(), flush=True)
-    if records or refused.is_set():
-        refused.clear()
-        try:
-            c.commit(asynchronous=True)
-        except KafkaException as e:
-            print(e, file=sys.stderr)
+    if records or refused:
+        refused = not commit(c)
     has = " ".join(sorted(f"{p.topic}-{p.partition}" for p in c.assignment()))
     if has != had:
         print(f"HAS {has}".strip(), flush=True)

@@ -286,8 +286,10 @@ func (m *crew) committed(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if n := lags[m.group].Lag.Total(); n != 0 {
-			return fmt.Errorf("the group lags by %d", n)
+		for _, l := range lags[m.group].Lag.Sorted() {
+			if l.Lag != 0 {
+				return fmt.Errorf("partition %d is committed at %d of %d", l.Partition, l.Commit.At, l.End.Offset)
+			}
 		}
 		return nil
 	})
