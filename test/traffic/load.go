@@ -17,18 +17,17 @@ import (
 // producerKind is what a producer asks of the broker and promises its user.
 type producerKind struct {
 	promise checker.Promise
+	codec   kgo.CompressionCodec // no option: a client writes into that one's list
 	opts    []kgo.Opt
 }
 
 // kinds: the idempotent ones keep five requests in flight. The plain one keeps one, or its
 // retries would reorder.
 var kinds = []producerKind{
-	{checker.ExactOnce, []kgo.Opt{kgo.StopProducerOnDataLossDetected(),
-		kgo.ProducerBatchCompression(kgo.NoCompression())}},
-	{checker.ExactOnce, []kgo.Opt{kgo.StopProducerOnDataLossDetected(),
-		kgo.ProducerBatchCompression(kgo.Lz4Compression())}},
-	{checker.AtLeast, []kgo.Opt{kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(),
-		kgo.MaxProduceRequestsInflightPerBroker(1), kgo.ProducerBatchCompression(kgo.NoCompression())}},
+	{checker.ExactOnce, kgo.NoCompression(), []kgo.Opt{kgo.StopProducerOnDataLossDetected()}},
+	{checker.ExactOnce, kgo.Lz4Compression(), []kgo.Opt{kgo.StopProducerOnDataLossDetected()}},
+	{checker.AtLeast, kgo.NoCompression(), []kgo.Opt{kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(),
+		kgo.MaxProduceRequestsInflightPerBroker(1)}},
 }
 
 // Dial makes a client that is quick to come back after a kill.
@@ -178,7 +177,8 @@ func StartLoad(h *checker.History, addr string, places []checker.Place, seed uin
 	l := &Load{Writers: NewWriters()}
 	for i, k := range kinds {
 		r := rand.New(rand.NewPCG(seed, uint64(i)))
-		cl := l.client(addr, append(k.opts, kgo.ProducerBatchMaxBytes(1000000))...)
+		cl := l.client(addr, append(k.opts, kgo.ProducerBatchCompression(k.codec),
+			kgo.ProducerBatchMaxBytes(1000000))...)
 		l.bursts(func() {
 			for range 1 + r.IntN(30) {
 				l.send(h, cl, places[r.IntN(len(places))], uint32(i), recordSize(r))
