@@ -245,16 +245,21 @@ func (p *Process) Status(name string) (n int64, err error) {
 	return n, err
 }
 
+// Files are the names of what it has open, one for each descriptor.
+func (p *Process) Files() (names []string) {
+	fds, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", p.Pid())) // fails for a bad pattern only
+	for _, fd := range fds {
+		if name, err := os.Readlink(fd); err == nil {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // Deleted are the segments that it has open or mapped, though they have no name any more: their space is not free.
 func (p *Process) Deleted() (names []string) {
 	maps, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.Pid())) // one that has ended has none
-	held := strings.Split(string(maps), "\n")
-	fds, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", p.Pid()))
-	for _, fd := range fds {
-		name, _ := os.Readlink(fd)
-		held = append(held, name)
-	}
-	for _, name := range held {
+	for _, name := range append(strings.Split(string(maps), "\n"), p.Files()...) {
 		if strings.Contains(filepath.Base(name), ".log") && strings.HasSuffix(name, " (deleted)") {
 			names = append(names, name)
 		}

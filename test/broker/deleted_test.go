@@ -3,6 +3,7 @@ package broker
 import (
 	"bufio"
 	"fmt"
+	"net"
 	"path/filepath"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/protocol/batch"
+	"millrace/test/wire"
 )
 
 // Old records go to sockets as the page cache's own pages, and a large file is deleted by shortening it. Answers that
@@ -70,19 +72,30 @@ func withOldSegment(t *testing.T, io string, batches, size int) (*Process, *kadm
 
 // slowReader asks for one batch of "old", and returns when the answer has begun. finish takes the rest.
 func slowReader(t *testing.T, p *Process, offset int64) (finish func()) {
-	conn, req := p.Dial(t), fetchAll("old")
+	raw, req := p.Dial(t), fetchAll("old")
 	req.MaxBytes, req.Topics[0].Partitions[0].FetchOffset = 1, offset
-	sendRequest(t, conn, req)
-	in := bufio.NewReader(conn)
+	in := bufio.NewReader(raw)
+	conn := wire.Over(buffered{raw, in}, time.Minute)
+	must(t, conn.Send(req))
 	_, err := in.Peek(1)
 	must(t, err)
 	return func() {
-		v, _, err := batch.Next(receive(t, in, req).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches)
+		resp, err := conn.Take()
+		must(t, err)
+		v, _, err := batch.Next(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches)
 		if err != nil || v.BaseOffset() != offset || !v.CheckCRC() {
 			t.Errorf("the batch at offset %d is damaged: %v", offset, err)
 		}
 	}
 }
+
+// buffered is a connection whose first bytes can be looked at.
+type buffered struct {
+	net.Conn
+	in *bufio.Reader
+}
+
+func (b buffered) Read(p []byte) (int, error) { return b.in.Read(p) }
 
 // awaitNone waits until no file of partitions has such a name.
 func awaitNone(t *testing.T, p *Process, pattern string) {

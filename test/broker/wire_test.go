@@ -17,22 +17,11 @@ import (
 // exchange sends one request on a bare connection and reads its answer.
 func exchange(t testing.TB, conn net.Conn, req kmsg.Request) kmsg.Response {
 	t.Helper()
-	sendRequest(t, conn, req)
-	return receive(t, conn, req)
-}
-
-func sendRequest(t testing.TB, conn net.Conn, req kmsg.Request) {
-	t.Helper()
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("test")).AppendRequest(nil, req, 7)
 	_ = conn.SetDeadline(time.Now().Add(time.Minute))
 	if _, err := conn.Write(frame); err != nil {
 		t.Fatal(err)
 	}
-}
-
-// receive reads the answer to a request.
-func receive(t testing.TB, conn io.Reader, req kmsg.Request) kmsg.Response {
-	t.Helper()
 	var size [4]byte
 	if _, err := io.ReadFull(conn, size[:]); err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 	"unsafe"
@@ -19,7 +20,7 @@ import (
 	"millrace/test/traffic"
 )
 
-// Segments of the other faults have a MiB. Those of this one are read through the page cache, sent without a copy and
+// The other faults delete segments of a MiB. Those of this one are read through the page cache, sent without a copy and
 // deleted in steps.
 var (
 	largeTopic = traffic.Topic{Name: "large-kept-short", Partitions: 2, Configs: map[string]string{
@@ -157,6 +158,9 @@ func (x *largeTrial) changeCore(context.Context, int) error {
 			return err
 		}
 		_ = resp.Body.Close()
+		if !slices.Contains([]int{http.StatusOK, http.StatusConflict, http.StatusServiceUnavailable}, resp.StatusCode) {
+			return fmt.Errorf("chaos: a move answers %s", resp.Status)
+		}
 	}
 	return nil
 }

@@ -3,12 +3,9 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +16,7 @@ import (
 	"millrace/protocol/batch"
 	"millrace/test/checker"
 	"millrace/test/traffic"
+	"millrace/test/wire"
 )
 
 const slowReaderCount = 32
@@ -64,7 +62,7 @@ type slowReader struct {
 // connection reads until it ends, which only the broker's end may cause.
 func (r *slowReader) connection(ctx context.Context) error {
 	life := r.lives.Load()
-	conn, err := net.Dial("tcp", r.addr)
+	conn, err := wire.Dial(r.addr, 2*time.Minute)
 	if err == nil {
 		defer conn.Close()
 		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
@@ -83,31 +81,22 @@ func (r *slowReader) connection(ctx context.Context) error {
 	return nil
 }
 
-func (r *slowReader) fetch(conn net.Conn) (*kmsg.FetchResponseTopicPartition, error) {
+func (r *slowReader) fetch(conn *wire.Conn) (*kmsg.FetchResponseTopicPartition, error) {
 	most := int32(16<<20) >> r.rng.IntN(6)
 	req := &kmsg.FetchRequest{Version: 11, ReplicaID: -1, MaxBytes: most, SessionEpoch: -1,
 		MinBytes: most, MaxWaitMillis: 20,
 		Topics: []kmsg.FetchRequestTopic{{Topic: r.at.Topic, Partitions: []kmsg.FetchRequestTopicPartition{
 			{Partition: r.at.Partition, CurrentLeaderEpoch: -1, FetchOffset: r.offset, PartitionMaxBytes: most}}}}}
-	_ = conn.SetDeadline(time.Now().Add(2 * time.Minute))
-	if _, err := conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)); err != nil {
-		return nil, err
-	}
-	var head [8]byte
-	if _, err := io.ReadFull(conn, head[:]); err != nil {
+	if err := conn.Send(req); err != nil {
 		return nil, err
 	}
 	time.Sleep(time.Duration(r.rng.Int64N(int64(400 * time.Millisecond))))
-	body := make([]byte, binary.BigEndian.Uint32(head[:])-4)
-	if _, err := io.ReadFull(conn, body); err != nil {
-		return nil, err
-	}
-	resp := &kmsg.FetchResponse{Version: req.Version}
-	if err := resp.ReadFrom(body); err != nil {
+	resp, err := conn.Take()
+	if err != nil {
 		return nil, err
 	}
 	r.answers.Add(1)
-	return &resp.Topics[0].Partitions[0], nil
+	return &resp.(*kmsg.FetchResponse).Topics[0].Partitions[0], nil
 }
 
 // take judges an answer, and says where to go on: as a rule there, else somewhere in the older half.

@@ -204,11 +204,10 @@ func (b *broker) usage() (usage, error) {
 			return nil, fmt.Errorf("chaos: the broker's metrics lack %s", name)
 		}
 	}
-	fds, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", b.Pid()))
-	for _, fd := range fds {
-		if to, err := os.Readlink(fd); err == nil && strings.HasSuffix(to, ".log") {
+	for _, name := range b.Files() {
+		if strings.HasSuffix(name, ".log") {
 			u["process_open_fds"]--
 		}
 	}
-	return u, err
+	return u, nil
 }
