@@ -255,7 +255,7 @@ func (b *Broker) openRings() error {
 		b.cfg.Log.Warn("io_uring is not to be had here; using epoll", "why", why)
 	}
 	for range b.cfg.Cores {
-		r, err := mk(netio.Options{Peers: func(i int32) netio.Ring { return b.rings[i] }, Mapped: vfs.Mapped})
+		r, err := mk(netio.Options{Peers: func(i int32) netio.Ring { return b.rings[i] }, Mapped: vfs.Mapped{}})
 		if err != nil {
 			return fmt.Errorf("engine: %s ring: %w", b.io, err)
 		}

@@ -28,6 +28,7 @@
 //	    closes it, because engines keep state per descriptor. (The ring that accepts
 //	    a socket may give it away before that.) Files may be closed by others when no
 //	    op on them is in flight.
+//	I6  Memory that is Mapped is sent only when it has just been found resident.
 //
 // Limits: MaxVec pieces a gathered op (IOV_MAX); MaxLen bytes one piece of memory
 // (the kernel's own limit of a transfer, rounded down).

@@ -29,6 +29,8 @@ type epoll struct {
 	files filePool
 	work
 
+	populator populator
+
 	events  [128]unix.EpollEvent
 	ts      unix.Timespec
 	msg     msghdr
@@ -92,6 +94,7 @@ func (e *epoll) Reap(dst []Completion, until clock.Instant) int {
 	}
 	for {
 		e.takeFiles()
+		e.populator.take(&e.done)
 		e.visitHot()
 		switch {
 		case e.done.Len() == 0 && len(e.hot) == 0 && e.waker.signaled.Load() == 0 && until > 0:
@@ -267,6 +270,7 @@ func (e *epoll) Close() error {
 		return nil
 	}
 	e.files.close()
+	e.populator.close()
 	e.waker.close()
 	err := unix.Close(int(e.epfd))
 	e.epfd = -1

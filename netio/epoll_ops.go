@@ -24,6 +24,10 @@ func (e *epoll) start(op *Op) {
 		e.startIn(op)
 	case OpSend:
 		e.startSend(op)
+	case OpPopulate:
+		if e.populator.start(e.o.Mapped, op, &e.waker) {
+			e.finish(op.Tag, 0)
+		}
 	case OpRead, OpWrite, OpSync:
 		e.startFile(op)
 	case OpClose:

@@ -8,13 +8,14 @@ import (
 
 // Bytes of a file that is mapped need not be copied to be sent: sendfile hands the page cache's own pages
 // to the socket. The ring has no such operation, and its splice goes to a worker thread each time; so both
-// engines call sendfile at once, without waiting. Who sends sees to it that the pages are in memory.
+// engines call sendfile at once, without waiting. Nor is the kernel left to copy such bytes when a socket has room at
+// last: it would read what is gone by then from the disk, on this thread, and nobody would check it (I6).
 
 const (
 	// mappedLeast is from where on sendfile is cheaper than a copy.
 	mappedLeast = 32 << 10
-	// mappedFirst is what the ring sends, copied, of an op whose socket is full: it waits for room.
-	mappedFirst = 16 << 10
+	// mappedRun is about how many bytes of smaller pieces are looked at before the socket has shown that it takes them.
+	mappedRun = 256 << 10
 )
 
 // work is what a ring has cost.
@@ -23,44 +24,49 @@ type work struct {
 	uncopied uint64 // bytes that were sent without a copy
 }
 
-// mapped says which file has a piece, if it is to be sent from there.
-func (o *Options) mapped(p iovec) (fd int32, off int64, ok bool) {
-	if p.len < mappedLeast {
-		return 0, 0, false
-	}
-	return o.Mapped(p.base)
-}
-
-// hasMapped says whether some piece is.
+// hasMapped says whether some piece is a file's.
 func (o *Options) hasMapped(vec []iovec) bool {
 	if o.Mapped == nil {
 		return false
 	}
 	for _, p := range vec {
-		if _, _, ok := o.mapped(p); ok {
+		if _, _, ok := o.Mapped.File(p.base); ok {
 			return true
 		}
 	}
 	return false
 }
 
-// sendMapped sends what the socket takes now. An error comes only when nothing was sent.
+// toCopy is how many pieces from the first on are sent together, as memory.
+func (o *Options) toCopy(vec []iovec) int {
+	bytes := uint64(0)
+	for k, p := range vec {
+		if _, _, ok := o.Mapped.File(p.base); !ok {
+			continue
+		}
+		if bytes += p.len; p.len >= mappedLeast || bytes > mappedRun || !o.Mapped.Resident(p.base) {
+			return k
+		}
+	}
+	return len(vec)
+}
+
+// sendMapped sends what the socket takes now, as far as it is resident. An error comes only when nothing was sent.
 func (o *Options) sendMapped(fd int32, vec []iovec, w *work) (n int, errno unix.Errno) {
 	for len(vec) > 0 {
 		var sent, want int
-		file, off, ok := o.mapped(vec[0])
-		k := 1
-		if ok {
-			want = int(vec[0].len)
-			sent, errno = sendfile(fd, file, off, want)
-		} else {
-			for ; k < len(vec); k++ {
-				if _, _, ok := o.mapped(vec[k]); ok {
-					break
-				}
-			}
+		k := o.toCopy(vec)
+		uncopied := k == 0
+		switch {
+		case !uncopied:
 			want = int(totalLen(vec[:k]))
 			sent, errno = sendPieces(fd, vec[:k], k < len(vec))
+		case vec[0].len >= mappedLeast && o.Mapped.Resident(vec[0].base):
+			file, off, _ := o.Mapped.File(vec[0].base)
+			k, want = 1, int(vec[0].len)
+			sent, errno = sendfile(fd, file, off, want)
+		default:
+			errno = unix.ENODATA
 		}
 		w.calls++
 		if errno == unix.EINTR {
@@ -73,7 +79,7 @@ func (o *Options) sendMapped(fd int32, vec []iovec, w *work) (n int, errno unix.
 			return n, errno
 		}
 		n += sent
-		if ok {
+		if uncopied {
 			w.uncopied += uint64(sent)
 		}
 		if sent < want {

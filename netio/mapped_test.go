@@ -5,15 +5,26 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync/atomic"
 	"testing"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/internal/clock"
 )
 
-// TestSendMapped: pieces of a mapped file and of memory arrive in their order, however little the socket
-// takes at a time, and those of the file without a copy. What the file does not have any more is an error.
-func TestSendMapped(t *testing.T) {
+// mappedFile is a file whose pages are resident up to a position that the test sets.
+type mappedFile struct {
+	file     *os.File
+	mem      []byte
+	resident atomic.Int64
+	disk     chan error // answers Populate
+}
+
+func newMappedFile(t *testing.T) *mappedFile {
 	name := filepath.Join(t.TempDir(), "file")
 	data := bytes.Repeat([]byte("0123456789abcdefghijklm"), 100_000)
 	if err := os.WriteFile(name, data, 0o600); err != nil {
@@ -23,23 +34,52 @@ func TestSendMapped(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer file.Close()
+	t.Cleanup(func() { _ = file.Close() })
 	mem, err := unix.Mmap(int(file.Fd()), 0, len(data), unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = unix.Munmap(mem) }()
-	base := uintptr(unsafe.Pointer(&mem[0]))
-	o := Options{Mapped: func(at uintptr) (int32, int64, bool) {
-		return int32(file.Fd()), int64(at - base), at >= base && at-base < uintptr(len(data))
-	}}
+	t.Cleanup(func() { _ = unix.Munmap(mem) })
+	m := &mappedFile{file: file, mem: mem, disk: make(chan error)}
+	m.resident.Store(int64(len(mem)))
+	return m
+}
+
+func (m *mappedFile) File(at uintptr) (fd int32, off int64, ok bool) {
+	off = int64(at - address(m.mem))
+	return int32(m.file.Fd()), off, off >= 0 && off < int64(len(m.mem))
+}
+
+func (m *mappedFile) Resident(at uintptr) bool {
+	_, off, ok := m.File(at)
+	return !ok || off < m.resident.Load()
+}
+
+func (m *mappedFile) Populate(uintptr) error {
+	err := <-m.disk
+	if err == nil {
+		m.resident.Store(int64(len(m.mem)))
+	}
+	return err
+}
+
+// sender is a socket as a broker's are, and its other end, whose reads wait.
+func sender(t *testing.T, h *harness) (from, to *int32) {
+	from, to = h.tcp()
+	if err := errors.Join(unix.SetNonblock(int(*from), true), unix.SetNonblock(int(*to), false)); err != nil {
+		t.Fatal(err)
+	}
+	return from, to
+}
+
+// TestSendMapped: pieces of a mapped file and of memory arrive in their order, however little the socket
+// takes at a time, and those of the file without a copy. What the file does not have any more is an error.
+func TestSendMapped(t *testing.T) {
+	mapped := newMappedFile(t)
+	mem := mapped.mem
+	o := Options{Mapped: mapped}
 	onEngines(t, o, func(t *testing.T, h *harness) {
-		from, to := h.tcp()
-		for fd, waits := range map[*int32]bool{from: false, to: true} {
-			if err := unix.SetNonblock(int(*fd), !waits); err != nil {
-				t.Fatal(err)
-			}
-		}
+		from, to := sender(t, h)
 		m := h.mem(64)
 		copy(m, "head middle tail")
 		var want []byte
@@ -65,7 +105,7 @@ func TestSendMapped(t *testing.T) {
 		}()
 		for len(vec) > 0 {
 			c := h.do(Op{Kind: OpSend, Fd: *from, Vec: vec})
-			if c.Res <= 0 {
+			if c.Res < 0 {
 				t.Fatalf("sent %d: %s", c.Res, errName(c.Res))
 			}
 			for n := uint64(c.Res); n > 0; {
@@ -85,13 +125,74 @@ func TestSendMapped(t *testing.T) {
 	})
 
 	// Who was told of 0 bytes would send again, for ever.
-	if err := os.Truncate(name, 0); err != nil {
+	if err := os.Truncate(mapped.file.Name(), 0); err != nil {
 		t.Fatal(err)
 	}
 	onEngines(t, o, func(t *testing.T, h *harness) {
 		from, _ := h.tcp()
 		if c := h.do(Op{Kind: OpSend, Fd: *from, Vec: vecOf(mem)}); c.Res != -int32(unix.EFAULT) {
 			t.Errorf("behind the file's end: %d", c.Res)
+		}
+	})
+}
+
+// A send ends before a piece that is not resident, large or small. The ring goes on while that is read.
+func TestSendStopsAtAbsentPages(t *testing.T) {
+	m := newMappedFile(t)
+	onEngines(t, Options{Mapped: m}, func(t *testing.T, h *harness) {
+		for _, size := range []int{100, mappedLeast} {
+			from, _ := sender(t, h)
+			m.resident.Store(1000)
+			absent := vecOf(m.mem[1000:][:size])
+			all := slices.Concat(vecOf(h.mem(8)), vecOf(m.mem[:1000]), absent)
+			do := func(kind Kind, vec []Vec, want int32) {
+				t.Helper()
+				if c := h.do(Op{Kind: kind, Fd: *from, Vec: vec}); c.Res != want {
+					t.Fatalf("%d bytes: %d, want %d", size, c.Res, want)
+				}
+			}
+			do(OpSend, all, 1008)
+			do(OpSend, absent, -int32(unix.ENODATA))
+			do(OpPopulate, all[:2], 0)
+			for _, disk := range []error{unix.EFAULT, nil} {
+				op := Op{Kind: OpPopulate, Fd: *from, Tag: h.tag(), Vec: all}
+				h.submit(op)
+				do(OpNop, nil, 0)
+				if m.disk <- disk; (h.wait(op.Tag).Res == 0) != (disk == nil) {
+					t.Fatalf("the disk says %v, and the op something else", disk)
+				}
+			}
+			do(OpSend, absent, int32(size))
+		}
+	})
+}
+
+// Pages that go while a send waits for room are not read by the kernel.
+func TestWaitingSendLooksAgain(t *testing.T) {
+	m := newMappedFile(t)
+	onEngines(t, Options{Mapped: m}, func(t *testing.T, h *harness) {
+		from, to := sender(t, h)
+		m.resident.Store(1)
+		filled := 0
+		for n := 1; n > 0; filled += max(n, 0) {
+			n, _ = unix.Write(int(*from), m.mem)
+		}
+		op := Op{Kind: OpSend, Fd: *from, Vec: vecOf(m.mem)}
+		for op.Tag = h.tag(); ; op.Tag = h.tag() { // until the socket is full for good
+			h.submit(op)
+			var done [1]Completion
+			if h.ring.Reap(done[:], clock.Mono().Add(200*time.Millisecond)) == 0 {
+				break
+			}
+			filled += int(done[0].Res)
+		}
+		m.resident.Store(0)
+		for buf := make([]byte, 1<<20); filled > 0; {
+			n, _ := unix.Read(int(*to), buf)
+			filled -= max(n, 0)
+		}
+		if res := h.wait(op.Tag).Res; res != 0 && res != -int32(unix.ENODATA) {
+			t.Errorf("it has ended with %d", res)
 		}
 	})
 }

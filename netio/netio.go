@@ -39,7 +39,12 @@ const (
 	// OpSend gathers Vec (or Mem when Vec is empty), without SIGPIPE. Res = bytes,
 	// may be short; WaitAll as in OpRecv. With ZeroCopy the kernel may keep the memory
 	// longer: then the result has More, and a completion with Freed follows.
+	// With pieces that are Mapped, Res may be 0: the socket may have room now. And it is -ENODATA when the
+	// first piece is not resident: OpPopulate mends that.
 	OpSend
+	// OpPopulate has those pieces of Vec made resident that are Mapped. Res = 0, or -EIO: the file does not give
+	// what they had. It cannot be cancelled.
+	OpPopulate
 
 	// OpRead reads a file at Off into Mem. Res = bytes, may be short.
 	OpRead
@@ -139,15 +144,25 @@ type Ring interface {
 	Close() error
 }
 
+// Mapped is memory that lies in the page cache, which the kernel may take back. What it says of the first byte of a
+// piece holds for all.
+type Mapped interface {
+	// File says which open file has the bytes at an address, and where in it.
+	File(at uintptr) (fd int32, off int64, ok bool)
+	// Resident says that to read them neither waits for the disk nor gives others than before. It does not wait.
+	Resident(at uintptr) bool
+	// Populate makes that true. It may wait, and is not called on the ring's thread.
+	Populate(at uintptr) error
+}
+
 // Options of a ring.
 type Options struct {
 	Entries int // submission slots, a power of two; 0 = 1024
 	// Peers resolves OpWake: the rings of all cores, by index. Filled before the
 	// first OpWake; may be shorter than the index for a single core.
 	Peers func(i int32) Ring
-	// Mapped says which open file has the bytes at an address, and where in it: they are sent from there
-	// without a copy. Such an op must be of pieces (Vec) and not WaitAll. Nil: none has.
-	Mapped func(at uintptr) (fd int32, off int64, ok bool)
+	// Mapped knows the memory that is files'. A send of it must be of pieces (Vec) and not WaitAll. Nil: there is none.
+	Mapped Mapped
 	// FileWorkers bounds the epoll engine's threads for blocking file ops; 0 = 4.
 	FileWorkers int
 }

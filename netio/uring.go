@@ -78,6 +78,7 @@ type uring struct {
 	work
 
 	multishots multishots
+	populator  populator
 }
 
 // NewUring makes a ring on io_uring. It may be made on any thread: the first
@@ -199,6 +200,7 @@ func (u *uring) Reap(dst []Completion, until clock.Instant) int {
 			u.arm()
 		}
 		u.serveMultishots()
+		u.populator.take(&u.local)
 		if u.mayPark(until) {
 			if u.sleep(until) {
 				until = 0 // the time is over: one last look
@@ -320,6 +322,7 @@ func (u *uring) Close() error {
 	if u.k == nil {
 		return nil
 	}
+	u.populator.close()
 	var err error
 	onThread := u.tid == unix.Gettid()
 	if onThread {

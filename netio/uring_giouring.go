@@ -44,7 +44,7 @@ const (
 
 	acceptMultishot = giouring.AcceptMultishot
 	recvMultishot   = giouring.RecvMultishot
-	recvPollFirst   = giouring.RecvsendPollFirst
+	pollFirst       = giouring.RecvsendPollFirst
 	fsyncDatasync   = giouring.FsyncDatasync
 
 	sendReport = giouring.SendZCReportUsage // kernel 6.2

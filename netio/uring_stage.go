@@ -24,6 +24,11 @@ func (u *uring) stage(op *Op) bool {
 		return u.stageClose(op)
 	case OpRecv, OpPoll:
 		return u.stageReceive(op)
+	case OpPopulate:
+		if u.populator.start(u.o.Mapped, op, &u.waker) {
+			u.finish(op.Tag, 0)
+		}
+		return true
 	case OpCancel:
 		if u.cancelWaiting(op) {
 			return true
@@ -42,7 +47,7 @@ func (u *uring) stage(op *Op) bool {
 // long says that a send is one of longSend bytes.
 func long(op *Op) bool { return len(op.Mem)+int(totalLen(pieces(op.Vec))) >= longSend }
 
-// sendMapped sends at once. If the socket is full the ring sends a little: that waits for room.
+// sendMapped sends at once. If the socket is full the ring sends nothing, when it has room.
 func (u *uring) sendMapped(op *Op) bool {
 	n, errno := u.o.sendMapped(op.Fd, pieces(op.Vec), &u.work)
 	switch errno {
@@ -50,11 +55,21 @@ func (u *uring) sendMapped(op *Op) bool {
 		u.finish(op.Tag, int32(n))
 		return true
 	case unix.EAGAIN:
-		first := op.Vec[0]
-		return u.stageOne(&Op{Kind: OpSend, Fd: op.Fd, Tag: op.Tag,
-			Mem: unsafe.Slice(first.Base, min(first.Len, mappedFirst))})
+		return u.awaitRoom(op)
 	}
 	u.finish(op.Tag, -int32(errno))
+	return true
+}
+
+// awaitRoom may end too soon: the kernel wakes every send of a socket whose peer has shut its own direction.
+func (u *uring) awaitRoom(op *Op) bool {
+	e, _ := u.k.slot()
+	if e == nil {
+		return false
+	}
+	e.OpCode, e.Fd, e.UserData = codeSend, op.Fd, uint64(op.Tag)
+	e.IoPrio, e.OpcodeFlags = pollFirst, unix.MSG_NOSIGNAL
+	u.owe(e, op.Tag)
 	return true
 }
 
@@ -103,7 +118,7 @@ func (u *uring) fill(e *sqe, slot uint32, op *Op) {
 			e.OpcodeFlags = unix.MSG_WAITALL
 		}
 		if op.Flags&Drained != 0 {
-			e.IoPrio = recvPollFirst
+			e.IoPrio = pollFirst
 		}
 	case OpPoll:
 		e.OpCode = codePoll

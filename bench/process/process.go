@@ -85,7 +85,7 @@ type Broker struct {
 	Admin string // "none": there is none
 }
 
-var ready = regexp.MustCompile(`(?m)^millrace ready: kafka ([^ ,]+).*, admin ([^ ,]+), .*$`)
+var ready = regexp.MustCompile(`(?m)^millrace ready: kafka (?:\w+://)?([^ ,]+).*, admin ([^ ,]+), .*$`)
 
 // Serve starts a broker's program on a data directory, with more arguments, and waits until it is ready.
 // Without --listen it gets a port that stays free when it is down. An error is that of Await; what the program

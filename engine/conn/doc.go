@@ -25,4 +25,5 @@
 //	I8  Long responses over TLS share a turn's encryption in the order of their coming; short ones do not wait
 //	    (stage.go).
 //	I9  Beside writers long responses take the core for one slice a turn, together (slices.go).
+//	I10 What lies in the page cache is encrypted only right after netio.OpPopulate, however long it has waited.
 package conn

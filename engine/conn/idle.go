@@ -87,17 +87,17 @@ func (s *Set) checkConn(cn *Conn, span clock.Instant, short bool) (busy bool) {
 		}
 	}
 	age := s.now - cn.lastUsed
-	if s.core.IdleMillis > 0 && age >= clock.Instant(s.core.IdleMillis)*1_000_000 && (cn.Idle() || out.busy()) {
+	if s.core.IdleMillis > 0 && age >= clock.Instant(s.core.IdleMillis)*1_000_000 && (cn.Idle() || out.untaken()) {
 		s.HangUp(cn)
 		return busy
 	}
-	if out.busy() && clock.Instant(out.went)*1_000_000_000 < frameRate*span {
+	if out.untaken() && clock.Instant(out.went)*1_000_000_000 < frameRate*span {
 		out.unread += min(span, quiet) // after a longer span it may have begun just now
 	} else {
 		out.unread = 0
 	}
 	out.went = 0
-	if out.busy() || in.need > 0 && in.op == opRecv && cn.Idle() {
+	if out.untaken() || in.need > 0 && in.op == opRecv && cn.Idle() {
 		busy = true
 		if short && (age >= stalledAfter || out.unread >= stalledAfter) {
 			s.dismiss(cn, "stalled while memory is short", "setting", "memory.bytes")

@@ -17,6 +17,9 @@ const sendMax = 4 << 20
 // any more: that is its way, as over loopback.
 const copiesMost = 2
 
+// fullRetry is how soon a socket is tried again that has twice seemed to have room, and took nothing.
+const fullRetry = clock.Instant(10_000_000)
+
 // output is what a connection is sending.
 type output struct {
 	sending bool        // an operation is under way
@@ -27,7 +30,12 @@ type output struct {
 	lent    int         // sends that are out, but the kernel still has their memory
 	copies  int         // the last so many sends were to be without a copy, and were not
 	inLine  bool        // it is in Set.toSeal or, without TLS, in the slicer's line
-	starved bool        // it waits for memory to encrypt into
+	held    bool        // it waits for a timer: there was no memory to encrypt into, or no room in the socket
+	refused bool        // the last send took nothing
+
+	mapped     bool // some of pieces lie in the page cache
+	populating bool // the operation under way makes them resident
+	resident   bool // that has just ended
 
 	slice slice
 	cut   cut
@@ -42,8 +50,11 @@ type cut struct {
 	bytes uint64
 }
 
-// busy says whether the client has yet to take something.
+// busy says whether the kernel has something.
 func (out *output) busy() bool { return out.sending || out.lent > 0 }
+
+// untaken says whether the client has yet to take something.
+func (out *output) untaken() bool { return out.busy() || out.refused }
 
 func (s *Set) sendSoon(cn *Conn) {
 	if !cn.unsent {
@@ -70,6 +81,9 @@ func (s *Set) Flush(w Writers) {
 // send gathers the ready responses from the head on.
 func (s *Set) send(cn *Conn) {
 	out := &cn.out
+	if out.held {
+		return
+	}
 	if len(out.left) == 0 {
 		s.lineUp(cn)
 		out.left = out.pieces
@@ -107,10 +121,35 @@ func (s *Set) sendUpTo(cn *Conn, limit uint64) (bytes uint64) {
 	return bytes
 }
 
+// hold lets a connection send nothing for a while.
+func (s *Set) hold(cn *Conn, pause clock.Instant) {
+	cn.out.held = true
+	s.later(cn, pause, func() {
+		cn.out.held = false
+		s.sendSoon(cn)
+	})
+}
+
+// populate comes before the pieces are read, if the kernel may have taken their pages back (I10).
+func (s *Set) populate(cn *Conn, pieces []netio.Vec) {
+	cn.out.sending, cn.out.populating = true, true
+	s.op(netio.Op{Kind: netio.OpPopulate, Fd: cn.fd, Tag: cn.tag(TagSend), Vec: pieces})
+}
+
+// populated is the end of that. A part of the response may be out, so an error cannot be told: the client asks again.
+func (s *Set) populated(cn *Conn, res int32) {
+	if cn.out.populating = false; res < 0 {
+		s.dismiss(cn, "a response has waited, and the disk does not give its records as they were")
+		return
+	}
+	cn.out.resident = true
+	s.sendSoon(cn)
+}
+
 // lineUp turns ready responses into pieces.
 func (s *Set) lineUp(cn *Conn) {
 	out, due := &cn.out, &cn.due
-	out.pieces = out.pieces[:0]
+	out.pieces, out.mapped = out.pieces[:0], false
 	for out.queued = due.head; out.queued != due.tail; out.queued++ {
 		r := due.at(out.queued)
 		switch {
@@ -123,7 +162,7 @@ func (s *Set) lineUp(cn *Conn) {
 				s.look(cn)
 			}
 		case r.pieces != nil:
-			out.pieces = append(out.pieces, r.pieces...)
+			out.pieces, out.mapped = append(out.pieces, r.pieces...), out.mapped || r.mapped
 		case len(out.pieces) > 0 && due.at(out.queued-1).buf == r.buf:
 			out.pieces[len(out.pieces)-1].Len += uint64(len(r.mem)) // it lies behind that one
 		default:
@@ -164,7 +203,7 @@ func (s *Set) Sent(d *netio.Completion) {
 	if cn == nil {
 		return
 	}
-	out, due := &cn.out, &cn.due
+	out := &cn.out
 	s.worked(cn, 0)
 	out.lending(d)
 	out.sending = out.sending && d.Freed
@@ -183,22 +222,34 @@ func (s *Set) Sent(d *netio.Completion) {
 		s.look(cn)
 		return
 	}
-	n := int(d.Res)
-	if n < 0 {
-		if d.Res != -int32(syscall.EAGAIN) && d.Res != -int32(syscall.EINTR) {
-			s.HangUp(cn)
-			return
-		}
-		n = 0
-	}
-	cn.lastUsed = s.now
-	out.went += n
-	if cn.tls != nil {
-		n = cn.tls.Sent(n)
-	}
 	if out.cut.bytes > 0 {
 		out.left[out.cut.piece].Len += out.cut.bytes
 		out.cut = cut{}
+	}
+	switch errno := syscall.Errno(max(-d.Res, 0)); {
+	case out.populating:
+		s.populated(cn, d.Res)
+	case errno == syscall.ENODATA:
+		s.populate(cn, out.left[:1])
+	case errno == 0, errno == syscall.EAGAIN, errno == syscall.EINTR:
+		s.wentOut(cn, int(max(d.Res, 0)))
+	default:
+		s.HangUp(cn)
+	}
+}
+
+// wentOut goes on after a send of which the socket took n bytes.
+func (s *Set) wentOut(cn *Conn, n int) {
+	out, due := &cn.out, &cn.due
+	if n > 0 {
+		cn.lastUsed = s.now
+	} else if out.refused {
+		s.hold(cn, fullRetry)
+	}
+	out.refused = n == 0
+	out.went += n
+	if cn.tls != nil {
+		n = cn.tls.Sent(n)
 	}
 	out.left = advance(out.left, n)
 	out.sentOf += n

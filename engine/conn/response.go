@@ -31,6 +31,7 @@ type response struct {
 	buf     *arena.Buf  // has mem, and perhaps that of its neighbours
 	mem     []byte      // what is sent
 	pieces  []netio.Vec // or these, which the task keeps
+	mapped  bool        // some of them lie in the page cache
 	size    int
 	copied  int // bytes of the request that its handler has a copy of
 	started clock.Instant
@@ -110,10 +111,10 @@ func (s *Set) Respond(cn *Conn, to Ref, mem []byte) {
 }
 
 // RespondPieces is Respond for what lies in several places, size bytes in all. The task keeps
-// them until it is released.
-func (s *Set) RespondPieces(cn *Conn, to Ref, buf *arena.Buf, pieces []netio.Vec, size int) {
+// them until it is released. mapped: some are netio.Mapped.
+func (s *Set) RespondPieces(cn *Conn, to Ref, buf *arena.Buf, pieces []netio.Vec, size int, mapped bool) {
 	r := cn.due.at(to.seq)
-	r.buf, r.pieces, r.size = buf, pieces, size
+	r.buf, r.pieces, r.size, r.mapped = buf, pieces, size, mapped
 	s.done(cn, r, responseReady)
 }
 

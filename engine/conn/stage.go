@@ -6,6 +6,7 @@ import (
 	"millrace/engine/tlsbuf"
 	"millrace/internal/arena"
 	"millrace/internal/clock"
+	"millrace/internal/mutant"
 	"millrace/internal/tlsio/stage"
 	"millrace/netio"
 )
@@ -69,8 +70,8 @@ func (cn *Conn) Sealed() bool { return cn != nil && cn.tls != nil }
 // sendSealed sends what the stage has, and a beginning of the responses that are lined up: long ones in their turn.
 func (s *Set) sendSealed(cn *Conn) {
 	switch out := &cn.out; {
-	case len(out.left) == 0 && !cn.tls.Unsent(), out.starved, out.inLine:
-	case cn.tls.Resumes(), !longer(out.left, sealAtOnce):
+	case len(out.left) == 0 && !cn.tls.Unsent(), out.inLine:
+	case cn.tls.Resumes(), out.resident, !longer(out.left, sealAtOnce):
 		s.seal(cn)
 	default:
 		out.inLine = true
@@ -99,18 +100,23 @@ func (s *Set) sealInTurn() {
 	}
 }
 
-// seal starts a send, and says of how many bytes.
+// seal starts a send, or what has to come before, and says of how many bytes.
 func (s *Set) seal(cn *Conn) int {
-	wire, err := cn.tls.Seal(cn.out.left)
+	out, pieces := &cn.out, cn.out.left
+	if out.mapped && !cn.tls.Resumes() && !mutant.SealUnseen {
+		var bytes int
+		if pieces, bytes = tlsbuf.Next(pieces); !out.resident {
+			s.populate(cn, pieces)
+			return bytes
+		}
+	}
+	out.resident = false
+	wire, err := cn.tls.Seal(pieces)
 	switch {
 	case err != nil:
 		s.dismiss(cn, err.Error())
 	case wire == nil:
-		cn.out.starved = true
-		s.later(cn, sealRetry, func() {
-			cn.out.starved = false
-			s.sendSoon(cn)
-		})
+		s.hold(cn, sealRetry)
 	default:
 		s.sendWire(cn, wire)
 	}

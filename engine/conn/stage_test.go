@@ -1,15 +1,18 @@
 package conn
 
 import (
+	"bytes"
 	"cmp"
 	"io"
 	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
+	"unsafe"
 
 	"millrace/internal/tlsio/fake"
 	"millrace/internal/tlsio/stage"
+	"millrace/netio"
 	"millrace/protocol"
 )
 
@@ -246,4 +249,29 @@ func TestWastedHandshakesAreSlowedDown(t *testing.T) {
 	expect("10.0.0.9", 12)
 	w.now = w.now.Add(owesMax * loginCost)
 	expect("10.0.0.7", 12, 12, 12)
+}
+
+// Here the pages have rubbish but for the turn in which they were made resident.
+func TestPagesAreSealedWhenResident(t *testing.T) {
+	w := newSecureWorld(t, 1<<30)
+	k := w.dial("User:a")
+	w.echo = false
+	k.Seal(request(protocol.Fetch, 7, "", 10))
+	w.settle(1 << 30)
+	want := bytes.Repeat([]byte("records"), 500_000)
+	pages, to := make([]byte, len(want)), w.asked[0].to
+	w.s.RespondPieces(w.s.Find(to), to, nil, []netio.Vec{Piece(pages[:9]), Piece(pages[9:])}, len(pages), true)
+	for w.settle(300_000); k.populate != nil; w.settle(300_000) {
+		op := k.populate
+		k.populate = nil
+		for _, v := range op.Vec {
+			copy(bytesOf(v), want[uintptr(unsafe.Pointer(v.Base))-uintptr(unsafe.Pointer(&pages[0])):])
+		}
+		w.s.Sent(&netio.Completion{Tag: op.Tag})
+		w.turn(300_000)
+		clear(pages)
+	}
+	if !bytes.Equal(k.plain.out, want) {
+		t.Fatalf("%d other bytes than %d; %q", len(k.plain.out), len(want), w.notes)
+	}
 }

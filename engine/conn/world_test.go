@@ -43,6 +43,7 @@ type timer struct {
 // sock is the kernel's side of a connection and its client.
 type sock struct {
 	recv, send *netio.Op
+	populate   *netio.Op
 	lent       []lent
 	in, out    []byte // sent and received by the client
 	ended      bool   // the client sends no more
@@ -162,6 +163,8 @@ func (w *world) submit(op *netio.Op) {
 		if k.send = op; op.Vec == nil {
 			op.Vec = []netio.Vec{Piece(op.Mem)}
 		}
+	case netio.OpPopulate:
+		k.populate = op
 	case netio.OpCancel:
 		if k.recv != nil {
 			w.received(k, -int(syscall.ECANCELED))
@@ -170,7 +173,7 @@ func (w *world) submit(op *netio.Op) {
 		k.ended = true
 		k.in = nil
 	case netio.OpClose:
-		if k.recv != nil || k.send != nil || k.lent != nil {
+		if k.recv != nil || k.send != nil || k.populate != nil || k.lent != nil {
 			w.t.Fatal("closed while the kernel holds something (I4)")
 		}
 		k.closed = true

@@ -61,6 +61,7 @@ type output struct {
 	at     int
 	bufs   []*arena.Buf
 	err    error // of encrypting
+	mapped bool  // some of vec lies in the page cache
 	flying bool
 }
 
@@ -160,21 +161,43 @@ func (l *Link) send() {
 	if l.closed || l.fd < 0 || o.flying || len(o.vec) == 0 && !l.lineUp() {
 		return
 	}
-	if l.tls != nil {
-		l.sendSealed()
-		return
+	switch rest := o.vec[o.at:]; {
+	case l.tls == nil:
+		o.flying = true
+		l.set.op(netio.Op{Kind: netio.OpSend, Fd: l.fd, Tag: l.tag(opSend), Vec: rest[:min(len(rest), netio.MaxVec)]})
+	case o.mapped && !l.tls.Resumes():
+		l.populate()
+	default:
+		l.sendSealed(rest)
 	}
+}
+
+// populate comes before the next pieces are read, if the kernel may have taken their pages back.
+func (l *Link) populate() {
+	o := &l.out
+	front, _ := tlsbuf.Next(o.vec[o.at:])
 	o.flying = true
-	vec := o.vec[o.at:min(o.at+netio.MaxVec, len(o.vec))]
-	l.set.op(netio.Op{Kind: netio.OpSend, Fd: l.fd, Tag: l.tag(opSend), Vec: vec})
+	l.set.op(netio.Op{Kind: netio.OpPopulate, Fd: l.fd, Tag: l.tag(opPopulate), Vec: front})
+}
+
+func (l *Link) populated(res int32) {
+	switch o := &l.out; {
+	case res < 0:
+		l.Fail("a message has waited, and the disk does not give its records as they were")
+	case l.tls == nil:
+		l.send()
+	default:
+		front, _ := tlsbuf.Next(o.vec[o.at:])
+		l.sendSealed(front)
+	}
 }
 
 // sendSealed leaves a link that has failed to the next turn: its handler may send, and this one's sends are over.
-func (l *Link) sendSealed() {
+func (l *Link) sendSealed(pieces []netio.Vec) {
 	o := &l.out
 	var wire []byte
 	if o.err == nil {
-		wire, o.err = l.tls.Seal(o.vec[o.at:])
+		wire, o.err = l.tls.Seal(pieces)
 	}
 	if o.flying = wire != nil; !o.flying {
 		l.hold()
@@ -202,7 +225,7 @@ func (l *Link) lineUp() bool {
 	for _, x := range o.inserts {
 		piece(own[from:x.at])
 		piece(x.Mem)
-		o.bufs, from = append(o.bufs, x.Buf), x.at
+		o.bufs, o.mapped, from = append(o.bufs, x.Buf), o.mapped || x.Buf.Borrowed(), x.at
 	}
 	piece(own[from:])
 	o.bufs, o.own.b, o.inserts, o.weight = append(o.bufs, b), o.own.b[:0], o.inserts[:0], 0
@@ -233,7 +256,7 @@ func (l *Link) letGo() {
 	for _, b := range o.bufs {
 		l.set.o.Pool.Release(b)
 	}
-	o.vec, o.at, o.bufs = o.vec[:0], 0, o.bufs[:0]
+	o.vec, o.at, o.bufs, o.mapped = o.vec[:0], 0, o.bufs[:0], false
 }
 
 func (l *Link) received(n int) {

@@ -45,6 +45,7 @@ type Set struct {
 const (
 	opRecv = iota
 	opSend
+	opPopulate
 	opShutdown
 )
 
@@ -113,11 +114,16 @@ func (s *Set) Quiet() bool {
 func (s *Set) Complete(d *netio.Completion) {
 	l := s.links[d.Tag.Slot()]
 	op := d.Tag.Generation()
-	*[...]*bool{opRecv: &l.in.flying, opSend: &l.out.flying, opShutdown: &l.shutting}[op] = false
-	again := d.Res == -int32(syscall.EAGAIN) || d.Res == -int32(syscall.EINTR)
+	in, out := &l.in.flying, &l.out.flying
+	*[...]*bool{opRecv: in, opSend: out, opPopulate: out, opShutdown: &l.shutting}[op] = false
+	again := d.Res == -int32(syscall.EAGAIN) || d.Res == -int32(syscall.EINTR) || d.Res == 0 && op == opSend
 	switch n := int(max(d.Res, 0)); {
 	case l.closed:
 		l.release()
+	case op == opPopulate:
+		l.populated(d.Res)
+	case op == opSend && d.Res == -int32(syscall.ENODATA):
+		l.populate()
 	case n == 0 && !again:
 		l.Close()
 	case op == opSend:

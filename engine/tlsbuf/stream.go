@@ -154,6 +154,15 @@ func (s *Stream) Unsent() bool { return len(s.queued)+len(s.out.left) > 0 }
 // Resumes says that Seal has the rest of the last time, and encrypts nothing.
 func (s *Stream) Resumes() bool { return len(s.out.left) > 0 }
 
+// Next is the pieces that Seal could take something of.
+func Next(pieces []netio.Vec) (front []netio.Vec, bytes int) {
+	n := 0
+	for ; n < min(len(pieces), netio.MaxVec) && bytes < MaxSend; n++ {
+		bytes += int(pieces[n].Len)
+	}
+	return pieces[:n], min(bytes, MaxSend)
+}
+
 // Seal is what to send next: the rest of the last time, or what is queued and a beginning of pieces. It is nil when
 // there is no memory. Pieces may be mapped pages that fault (debug.SetPanicOnFault): ErrFault ends the stream.
 func (s *Stream) Seal(pieces []netio.Vec) (wire []byte, err error) {

@@ -41,6 +41,9 @@ func (b *Buf) Hold() {
 	b.refs++
 }
 
+// Borrowed says that it came from Borrow.
+func (b *Buf) Borrowed() bool { return b.order == borrowed }
+
 // Size is how much of the pool's memory it is: none when it was borrowed.
 func (b *Buf) Size() int {
 	if b.order == borrowed {

@@ -6,6 +6,7 @@ package mutant
 var (
 	WireFreedEarly = tested("wire-freed-early", "./engine/conn", "TestCVE_2026_35554")
 	SealFreedEarly = tested("seal-freed-early", "./engine/conn", "TestCVE_2026_35554")
+	SealUnseen     = tested("seal-unseen", "./engine/conn", "TestPagesAreSealedWhenResident")
 	SharedTickets  = tested("shared-tickets", "./internal/tlsio", "TestCVE_2025_68121")
 	EndlessUpdates = tested("endless-updates", "./internal/tlsio", "TestCVE_2026_56862")
 )

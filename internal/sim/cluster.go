@@ -179,7 +179,7 @@ func (c *clusterRun) create(name string, partitions int, configs ...string) {
 func (n *node) replaceDisk() {
 	n.w.Disk, n.self = vfs.NewMem(n.run.rng.Uint64()), raftmeta.Identity{}
 	n.w.Disk.SetDirect(true)
-	n.w.Disk.SetPages(vfs.NoPages) // what a cut does to pages on their way, a follower's checksums find
+	n.w.Net.cuts = true
 	binary.BigEndian.PutUint64(n.self.Directory[:], n.run.rng.Uint64()|1)
 }
 

@@ -15,12 +15,15 @@ import (
 type Net struct {
 	w       *World
 	sockets []*socket // by descriptor − firstSocket; nil where one is free
+	cuts    bool      // logs are cut back: what that does to pages in sockets, the receiver's checksums find
 }
 
 const (
 	firstSocket = 3
 	// pipeSize is how many bytes a pipe holds before its writer has to wait.
 	pipeSize = 64 << 10
+	// reclaimed is the chance that a file's pages are gone when they are to be sent.
+	reclaimed = 0.1
 )
 
 // socket is the broker's end of a connection, or a listener.
@@ -38,7 +41,8 @@ type socket struct {
 	recv *flight
 	send *flight
 
-	ahead bool // the last receive had netio.Small: this one may end early
+	absent bool // the kernel has taken back the pages of what is to be sent
+	ahead  bool // the last receive had netio.Small: this one may end early
 
 	lends lending
 	lent  []*flight
@@ -277,6 +281,9 @@ func (n *Net) start(f *flight) {
 		invariant.Check(s.send == nil) // netio I4
 		s.send = f
 		n.poke(s)
+	case netio.OpPopulate:
+		invariant.Check(s.send == nil)
+		w.After(w.around(w.Pace.Disk), func() { f.end(n.populate(s, op)) })
 	case netio.OpShutdown:
 		w.After(w.around(w.Pace.Turn), func() {
 			n.shutdown(s)
@@ -358,6 +365,11 @@ func (n *Net) transmit(s *socket, f *flight) {
 		total = len(f.op.Mem)
 	}
 	invariant.Check(total > 0)
+	if total = n.resident(s, &f.op, total); total == 0 {
+		s.send = nil
+		f.end([]int32{-int32(syscall.ENODATA), 0}[n.w.rng.IntN(2)]) // 0: it has only waited for room
+		return
+	}
 	k := min(total-f.sent, s.room)
 	if k > 1 && n.w.Chance(n.w.Pace.Short) {
 		k = 1 + n.w.rng.IntN(k-1)
@@ -388,6 +400,31 @@ func (n *Net) transmit(s *socket, f *flight) {
 	f.end(int32(f.sent))
 }
 
+// resident is how many bytes of a send lie before a file's pages that the kernel has taken back; total if none.
+func (n *Net) resident(s *socket, op *netio.Op, total int) (bytes int) {
+	for _, v := range op.Vec {
+		if _, ok := n.w.Disk.PageOf(unsafe.Slice(v.Base, v.Len)); ok && (s.absent || n.w.Chance(reclaimed)) {
+			s.absent = true
+			return bytes
+		}
+		bytes += int(v.Len)
+	}
+	return total
+}
+
+// populate brings pages back, if their file still has the same.
+func (n *Net) populate(s *socket, op *netio.Op) (res int32) {
+	n.w.Tally[Populated]++
+	for _, v := range op.Vec {
+		piece := unsafe.Slice(v.Base, v.Len)
+		if now, ok := n.w.Disk.PageOf(piece); ok && !bytes.Equal(now(), piece) {
+			return -int32(syscall.EIO)
+		}
+	}
+	s.absent = false
+	return 0
+}
+
 // gather copies n bytes of an op's memory, from the byte at skip on. What of them is a file's leaves the page cache
 // only when the client gets it: until then nobody may change it (late).
 func (n *Net) gather(op *netio.Op, skip, size int) (p []byte, late []func()) {
@@ -408,7 +445,7 @@ func (n *Net) gather(op *netio.Op, skip, size int) (p []byte, late []func()) {
 			break
 		}
 		p = append(p, piece...)
-		if now, ok := n.w.Disk.PageOf(piece); ok {
+		if now, ok := n.w.Disk.PageOf(piece); ok && !n.cuts {
 			sent := p[len(p)-len(piece):]
 			late = append(late, func() {
 				invariant.Checkf(bytes.Equal(now(), sent), "sim: a file changed under bytes on their way to a client")

@@ -101,7 +101,8 @@ const (
 	Cuts
 	HalfOpen
 	Stalls
-	Lent // sends that kept their memory beyond their result
+	Lent      // sends that kept their memory beyond their result
+	Populated // sends for which a file's pages had to be resident first
 
 	// Of a cluster.
 	Elected
@@ -155,7 +156,7 @@ var counterNames = [numCounters]string{
 	"lying sync: start refused", "lying sync: found by a read", "lying sync: end of a log gone",
 	"lying sync: harmless",
 	"clock jumps", "connections cut", "half-open peers", "slow readers",
-	"sends without a copy",
+	"sends without a copy", "pages made resident for a send",
 
 	"leaders changed", "eligible replicas elected", "unclean elections", "reassignments", "proposals without an answer",
 	"times without a quorum", "network partitions", "brokers paused", "disks replaced", "disks full",
@@ -221,7 +222,7 @@ var Scenarios = []Scenario{
 			Tasks, Standbys, Shared, Redelivered, Settled, Reloaded, Failpoints,
 			Transactions, Fenced, Audited, Garbage, Greedy, Scarce, PowerLosses, Kills, CleanStops,
 			RecoveryCuts, Short, Again, Slow, Hiccups, Torn, Sectors, Entries, Weak, Cleanings, Compacted,
-			JournalErrors, SegmentErrors, Full, Jumps, Cuts, HalfOpen, Stalls, Lent,
+			JournalErrors, SegmentErrors, Full, Jumps, Cuts, HalfOpen, Stalls, Lent, Populated,
 		},
 	},
 	{
@@ -230,6 +231,7 @@ var Scenarios = []Scenario{
 		Must: []Counter{
 			Acked, Consumed, Commits, Trims, Transactions, Truncated, PowerLosses, Kills, CleanStops, Hiccups, Jumps,
 			Elected, Eligible, Unclean, Reassigned, Undecided, Leaderless, Partitioned, Paused, Emptied, Squeezed,
+			Populated,
 		},
 	},
 	{

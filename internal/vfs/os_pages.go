@@ -5,7 +5,6 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
-	"sort"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -13,6 +12,9 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/internal/bulk"
+	"millrace/internal/clock"
 )
 
 // osPages is a file's mapping. It wants huge pages: where the file system has large folios (ext4 from
@@ -30,7 +32,19 @@ type osPages struct {
 	mem      []byte
 	reserved []byte // mem lies in it, at a multiple of a huge page
 	file     inode
-	written  unix.Timespec
+	windows  []osWindow
+}
+
+// osWindow is what is known of PageWindow bytes of a mapping.
+type osWindow struct {
+	mu    sync.Mutex // of who loads it
+	loads uint64     // that have ended well
+	sum   uint32     // of what they found
+
+	version atomic.Uint64 // loads; 0: what is mapped may be something else
+	size    atomic.Int64
+	written atomic.Int64 // the file's time of change before the last load
+	looked  atomic.Int64 // a clock.Instant at which it was there
 }
 
 // Pages are a file's bytes in the kernel's page cache.
@@ -43,7 +57,7 @@ func (osFS) HasPages(name string) bool {
 	var st unix.Stat_t
 	all := regions.all.Load()
 	return all != nil && unix.Stat(name, &st) == nil &&
-		slices.ContainsFunc(*all, func(r region) bool { return r.file == inodeOf(&st) })
+		slices.ContainsFunc(*all, func(r region) bool { return r.pages.file == inodeOf(&st) })
 }
 
 // inode is a file, whatever its name.
@@ -78,7 +92,7 @@ func (p *osPages) open() error {
 		return err
 	}
 	p.fd = fd
-	regions.add(region{uintptr(unsafe.Pointer(&p.mem[0])), uintptr(len(p.mem)), int32(fd), p.file})
+	regions.add(region{uintptr(unsafe.Pointer(&p.mem[0])), uintptr(len(p.mem)), p})
 	return nil
 }
 
@@ -102,7 +116,7 @@ func (p *osPages) mapFile(fd int) error {
 	}
 	mem := unsafe.Slice((*byte)(at), p.size)
 	_ = unix.Madvise(mem, unix.MADV_HUGEPAGE) // a wish
-	p.mem, p.file, p.written = mem, inodeOf(&st), st.Mtim
+	p.mem, p.file, p.windows = mem, inodeOf(&st), make([]osWindow, (p.size+PageWindow-1)/PageWindow)
 	return nil
 }
 
@@ -111,11 +125,51 @@ func (p *osPages) Fill(off, n int64, ahead bool) ([]byte, time.Duration, error) 
 	if err := p.open(); err != nil {
 		return nil, 0, err
 	}
-	size, _ := p.look()
-	if off+n > min(size, p.size) { // touching what is behind the end is a fault
+	if off%PageWindow != 0 || n > PageWindow || off+n > p.size {
 		return nil, 0, ErrNoPages
 	}
-	mem := p.mem[off : off+n : off+n]
+	w := p.windowAt(off)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	cost, err := p.load(off, n, ahead)
+	if err != nil {
+		return nil, cost, err
+	}
+	return p.mem[off : off+n : off+n], cost, nil
+}
+
+// load brings a window in, whose lock is held. Each time after the first it must have the same bytes: others may still
+// have to send what they checked then.
+func (p *osPages) load(off, n int64, ahead bool) (cost time.Duration, err error) {
+	w, mem := p.windowAt(off), p.mem[off:off+n]
+	size, written := p.stat()
+	if off+n > size { // touching what is behind the end is a fault
+		return 0, ErrNoPages
+	}
+	w.version.Store(0) // before its pages are mapped
+	cost, err = p.populate(mem, off, ahead)
+	var sum uint32
+	if err == nil {
+		err = guarded(func() { sum = bulk.CRC(0, mem) })
+	}
+	switch {
+	case errors.Is(err, unix.EINVAL): // older than Linux 5.14
+		return cost, ErrNoPages
+	case err != nil: // EFAULT: the disk failed
+		return cost, pathError("read", p.name, err)
+	case w.loads > 0 && (sum != w.sum || n != w.size.Load()):
+		return cost, ErrNoPages
+	}
+	w.loads, w.sum = w.loads+1, sum
+	w.size.Store(n)
+	w.written.Store(written)
+	w.looked.Store(int64(clock.Mono()))
+	w.version.Store(w.loads)
+	return cost, nil
+}
+
+// populate reads and maps memory, and says how much processor time that took.
+func (p *osPages) populate(mem []byte, off int64, ahead bool) (time.Duration, error) {
 	runtime.LockOSThread() // whose time is taken
 	defer runtime.UnlockOSThread()
 	began := threadTime()
@@ -126,16 +180,9 @@ func (p *osPages) Fill(off, n int64, ahead bool) ([]byte, time.Duration, error) 
 	err := unix.Madvise(mem, unix.MADV_POPULATE_READ)
 	p.advice.RUnlock()
 	if err == nil {
-		err = touch(mem)
+		err = guarded(func() { touch(mem) })
 	}
-	cost := threadTime() - began
-	switch {
-	case errors.Is(err, unix.EINVAL): // older than Linux 5.14
-		return nil, cost, ErrNoPages
-	case err != nil: // EFAULT: the disk failed
-		return nil, cost, pathError("read", p.name, err)
-	}
-	return mem, cost, nil
+	return threadTime() - began, err
 }
 
 // readExactly has a window read and no more. A fault for a huge page reads up to three more, unless accesses are said
@@ -158,20 +205,25 @@ func (p *osPages) readExactly(mem []byte, off int64) {
 	_, _ = unix.Pread(fd, make([]byte, 1), off)
 }
 
-// touch looks at every page: where a hypervisor has yet to give the memory that they lie in, it does so now,
-// and not when a core comes to them.
-func touch(mem []byte) (err error) {
+// touch looks at every page: where a hypervisor has yet to give the memory that they lie in, it does so now, and that
+// is part of their price.
+func touch(mem []byte) {
+	sum := byte(0)
+	for i := 0; i < len(mem); i += BlockSize {
+		sum ^= mem[i]
+	}
+	runtime.KeepAlive(sum)
+}
+
+// guarded runs what reads mapped memory.
+func guarded(read func()) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if recover() != nil {
 			err = unix.EFAULT
 		}
 	}()
-	sum := byte(0)
-	for i := 0; i < len(mem); i += BlockSize {
-		sum ^= mem[i]
-	}
-	runtime.KeepAlive(sum)
+	read()
 	return nil
 }
 
@@ -181,55 +233,66 @@ func threadTime() time.Duration {
 	return time.Duration(ts.Nano())
 }
 
-// look is how large the file is, and whether somebody has written to it since it was opened.
-func (p *osPages) look() (size int64, touched bool) {
+// stat is how large the file is, and when it was written to, in nanoseconds.
+func (p *osPages) stat() (size, written int64) {
 	var st unix.Stat_t
 	if unix.Fstat(p.fd, &st) != nil {
-		return 0, true
+		return 0, 0
 	}
-	return st.Size, st.Mtim != p.written
+	return st.Size, st.Mtim.Nano()
 }
 
 // Here looks at the mapping.
-func (p *osPages) Here(mem []byte) bool {
-	const size, word, present = pageSize, 8, 1 << 63
-	var pages [PageWindow / size]uint64
-	fd, err := pagemap()
-	if err != nil {
+func (p *osPages) Here(mem []byte) bool { return p.here(p.offsetOf(mem)) }
+
+// here is Here for the window that has a position.
+func (p *osPages) here(off int64) bool {
+	w := p.windowAt(off)
+	version, now := w.version.Load(), clock.Mono()
+	if version == 0 {
 		return false
 	}
 	if p.still {
-		if _, touched := p.look(); touched {
+		if _, written := p.stat(); written != w.written.Load() {
 			return false
 		}
 	}
-	from := uintptr(unsafe.Pointer(&mem[0])) / size
-	for left := (len(mem) + size - 1) / size; left > 0; {
-		some := pages[:min(left, len(pages))]
-		n, _, errno := unix.RawSyscall6(unix.SYS_PREAD64, uintptr(fd), uintptr(unsafe.Pointer(&some[0])),
-			uintptr(len(some)*word), from*word, 0, 0)
-		if errno != 0 || int(n) != len(some)*word {
-			return false
-		}
-		for _, e := range some {
-			if e&present == 0 {
-				return false
-			}
-		}
-		from += uintptr(len(some))
-		left -= len(some)
+	if !present(p.mem[off-off%PageWindow:][:w.size.Load()]) || w.version.Load() != version {
+		return false
 	}
+	w.looked.Store(int64(now))
 	return true
 }
+
+// present says whether all pages of a window are mapped.
+func present(mem []byte) bool {
+	const word, isPresent = 8, 1 << 63
+	var all [PageWindow / pageSize]uint64
+	pages, first := all[:(len(mem)+pageSize-1)/pageSize], uintptr(unsafe.Pointer(&mem[0]))/pageSize
+	fd, _ := pagemap() // open has seen to it
+	n, _, errno := unix.RawSyscall6(unix.SYS_PREAD64, uintptr(fd), uintptr(unsafe.Pointer(&pages[0])),
+		uintptr(len(pages)*word), first*word, 0, 0)
+	for _, e := range pages {
+		if e&isPresent == 0 {
+			return false
+		}
+	}
+	return errno == 0 && int(n) == len(pages)*word
+}
+
+func (p *osPages) offsetOf(mem []byte) int64 {
+	return int64(uintptr(unsafe.Pointer(&mem[0])) - uintptr(unsafe.Pointer(&p.mem[0])))
+}
+
+func (p *osPages) windowAt(off int64) *osWindow { return &p.windows[off/PageWindow] }
 
 // Cold leaves the pages mapped, at the end where the kernel takes some when it needs memory.
 func (p *osPages) Cold(mem []byte) { _ = unix.Madvise(mem, unix.MADV_COLD) }
 
 // Drop unmaps first: the kernel keeps what is mapped.
 func (p *osPages) Drop(mem []byte) {
-	off := uintptr(unsafe.Pointer(&mem[0])) - uintptr(unsafe.Pointer(&p.mem[0]))
 	_ = unix.Madvise(mem, unix.MADV_DONTNEED)
-	_ = unix.Fadvise(p.fd, int64(off), int64(len(mem)), unix.FADV_DONTNEED)
+	_ = unix.Fadvise(p.fd, p.offsetOf(mem), int64(len(mem)), unix.FADV_DONTNEED)
 }
 
 // Close takes long when the file was deleted: the kernel frees its pages now.
@@ -241,60 +304,4 @@ func (p *osPages) Close() error {
 	err := unix.MunmapPtr(unsafe.Pointer(&p.reserved[0]), uintptr(len(p.reserved)))
 	p.mem, p.reserved = nil, nil
 	return pathError("unmap", p.name, errors.Join(err, unix.Close(p.fd)))
-}
-
-// region is where a file is mapped.
-type region struct {
-	at, size uintptr
-	fd       int32
-	file     inode
-}
-
-// regionList is read by every core and written by helpers: it is replaced as a whole.
-type regionList struct {
-	mu  sync.Mutex
-	all atomic.Pointer[[]region] // by address
-}
-
-var regions regionList
-
-func (l *regionList) change(f func(all []region) []region) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var all []region
-	if old := l.all.Load(); old != nil {
-		all = slices.Clone(*old)
-	}
-	all = f(all)
-	l.all.Store(&all)
-}
-
-func (l *regionList) add(r region) {
-	l.change(func(all []region) []region { return slices.Insert(all, search(all, r.at), r) })
-}
-
-func (l *regionList) remove(at uintptr) {
-	l.change(func(all []region) []region {
-		i := search(all, at+1) - 1
-		return slices.Delete(all, i, i+1)
-	})
-}
-
-// search is the index of the first region that begins at or behind an address.
-func search(all []region, at uintptr) int {
-	return sort.Search(len(all), func(i int) bool { return all[i].at >= at })
-}
-
-// Mapped says which open file has the bytes at an address, and where, if they lie in Pages of the
-// real file system: sendfile takes them from there without a copy.
-func Mapped(at uintptr) (fd int32, off int64, ok bool) {
-	all := regions.all.Load()
-	if all == nil {
-		return 0, 0, false
-	}
-	i := search(*all, at+1) - 1
-	if i < 0 || at-(*all)[i].at >= (*all)[i].size {
-		return 0, 0, false
-	}
-	return (*all)[i].fd, int64(at - (*all)[i].at), true
 }

@@ -3,10 +3,12 @@ package vfs
 import (
 	"bytes"
 	"errors"
+	"os"
 	"path/filepath"
 	"runtime"
 	"syscall"
 	"testing"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -132,13 +134,46 @@ func TestPagesThatCameBack(t *testing.T) {
 	if p.Here(mem) {
 		t.Fatal("read by somebody else, and taken for what was there before")
 	}
-	fd, off, ok := Mapped(uintptr(unsafe.Pointer(&mem[4097])))
+	fd, off, ok := Mapped{}.File(uintptr(unsafe.Pointer(&mem[4097])))
 	if !ok || off != 4097 || fd < 3 {
 		t.Fatalf("mapped: %d %d %v", fd, off, ok)
 	}
 	at := uintptr(unsafe.Pointer(&mem[0]))
 	must(t, p.Close())
-	if _, _, ok := Mapped(at); ok {
+	if _, _, ok := (Mapped{}).File(at); ok {
 		t.Fatal("still mapped after its end")
+	}
+}
+
+// Who has yet to send a window gets it back as it was or not at all, whoever has it read again.
+func TestWindowComesBackAsItWas(t *testing.T) {
+	name, data := filepath.Join(t.TempDir(), "a"), contentOf(PageWindow+70_000)
+	must(t, os.WriteFile(name, data, 0o600))
+	file, err := os.OpenFile(name, os.O_WRONLY, 0)
+	must(t, err)
+	defer file.Close()
+	p := OS().Pages(name, int64(len(data)), false) // its time of change tells nothing, as when the disk errs
+	defer p.Close()
+	mem, _, err := p.Fill(PageWindow, 70_000, true)
+	must(t, err)
+	at, m := uintptr(unsafe.Pointer(&mem[60_000])), Mapped{}
+	for _, flip := range []byte{0, 1, 0} {
+		must(t, unix.Madvise(mem[:pageSize], unix.MADV_DONTNEED))
+		_, err = file.WriteAt([]byte{data[len(data)-1] ^ flip}, int64(len(data)-1))
+		must(t, err)
+		if time.Sleep(LookLasts); m.Resident(at) {
+			t.Fatal("taken back, and still believed")
+		}
+		same := flip == 0
+		if err := m.Populate(at); (err == nil) != same || m.Resident(at) != same || p.Here(mem) != same {
+			t.Fatalf("flip %d: %v, resident %t", flip, err, m.Resident(at))
+		}
+		if _, _, err := p.Fill(PageWindow, 70_000, true); (err == nil) != same || m.Resident(at) != same {
+			t.Fatalf("flip %d: a fill says %v, resident %t", flip, err, m.Resident(at))
+		}
+	}
+	must(t, file.Truncate(PageWindow))
+	if err := m.Populate(at); !errors.Is(err, ErrNoPages) {
+		t.Fatalf("behind the end: %v", err)
 	}
 }

@@ -159,9 +159,12 @@ type Pages interface {
 	Close() error // nobody touches the memory any more
 }
 
-// PageWindow is how much of a file Fill had best be asked for, from a multiple of it on: one huge page.
+// PageWindow is how much of a real file Fill is asked for, from a multiple of it on: one huge page.
 // The page cache has no larger ones.
 const PageWindow = 2 << 20
+
+// LookLasts is how long it is believed that a window is there. What was used just now the kernel takes last.
+const LookLasts = 5 * time.Millisecond
 
 // ErrNoPages says that a file's pages cannot be used in place.
 var ErrNoPages = errors.New("vfs: no pages in place")

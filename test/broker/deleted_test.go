@@ -23,15 +23,15 @@ func TestRemovalUnderSockets(t *testing.T) {
 	const batches = 100
 	onEngines(t, func(t *testing.T, io string) {
 		p, adm := withOldSegment(t, io, batches, 700_000)
-		var readers []func()
+		var readers []func() error
 		for offset := range int64(batches) {
-			readers = append(readers, slowReader(t, p, offset))
+			readers = append(readers, slowReader(t, p.Dial(t), offset))
 		}
 		_, err := adm.DeleteRecords(within(t, time.Minute), kadm.Offsets{"old": {0: {Topic: "old", At: batches}}})
 		must(t, err)
 		awaitNone(t, p, "old-0/00000000000000000000.*")
 		for _, finish := range readers {
-			finish()
+			must(t, finish())
 		}
 	})
 }
@@ -41,13 +41,13 @@ func TestRemovalUnderAnswer(t *testing.T) {
 	const batches = 4
 	onEngines(t, func(t *testing.T, io string) {
 		p, adm := withOldSegment(t, io, batches, 12_000_000)
-		finish := slowReader(t, p, batches-1)
+		finish := slowReader(t, p.Dial(t), batches-1)
 		for _, topic := range []string{"old", "next"} {
 			_, err := adm.DeleteTopic(within(t, time.Minute), topic)
 			must(t, err)
 		}
 		awaitNone(t, p, "next-0*")
-		finish()
+		must(t, finish())
 		awaitNone(t, p, "old-0*")
 		await(t, "no deleted file is open or mapped", func() bool { return len(p.Deleted()) == 0 })
 	})
@@ -55,9 +55,9 @@ func TestRemovalUnderAnswer(t *testing.T) {
 
 // withOldSegment is a broker with nothing in memory. The topic "old" has a sealed segment of so many batches of a size,
 // "next" a byte.
-func withOldSegment(t *testing.T, io string, batches, size int) (*Process, *kadm.Client) {
-	args := []string{"--cores", "1", "--io", io}
-	p := Start(t, "", args...)
+func withOldSegment(t *testing.T, io string, batches, size int, args ...string) (*Process, *kadm.Client) {
+	args = append(args, "--cores", "1", "--io", io)
+	p := Start(t, "", append([]string{"--listen", "127.0.0.1:0"}, args...)...)
 	c, writer, req := client(t, p), p.Dial(t), produceOne("old", size)
 	createTopic(t, c, "old", 1, map[string]string{
 		"segment.bytes": fmt.Sprint(batches*size + size/2), "max.message.bytes": fmt.Sprint(2 * size)})
@@ -71,21 +71,24 @@ func withOldSegment(t *testing.T, io string, batches, size int) (*Process, *kadm
 }
 
 // slowReader asks for one batch of "old", and returns when the answer has begun. finish takes the rest.
-func slowReader(t *testing.T, p *Process, offset int64) (finish func()) {
-	raw, req := p.Dial(t), fetchAll("old")
+func slowReader(t *testing.T, raw net.Conn, offset int64) (finish func() error) {
+	req := fetchAll("old")
 	req.MaxBytes, req.Topics[0].Partitions[0].FetchOffset = 1, offset
 	in := bufio.NewReader(raw)
 	conn := wire.Over(buffered{raw, in}, time.Minute)
 	must(t, conn.Send(req))
 	_, err := in.Peek(1)
 	must(t, err)
-	return func() {
+	return func() error {
 		resp, err := conn.Take()
-		must(t, err)
+		if err != nil {
+			return err
+		}
 		v, _, err := batch.Next(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches)
 		if err != nil || v.BaseOffset() != offset || !v.CheckCRC() {
 			t.Errorf("the batch at offset %d is damaged: %v", offset, err)
 		}
+		return nil
 	}
 }
 

@@ -30,13 +30,19 @@ type mutualTLS struct {
 
 func startMutualTLS(t *testing.T, args ...string) *mutualTLS {
 	t.Parallel()
-	m := &mutualTLS{ca: pki.NewCA("ca"), dir: t.TempDir(), addr: fmt.Sprint("127.0.0.1:", process.FreePort())}
-	m.Process = Start(t, "", append(args, "--listen", "127.0.0.1:0", "--listen", "SSL://"+m.addr, "--cores", "2",
+	m, more := planMutualTLS(t)
+	m.Process = Start(t, "", slices.Concat(args, []string{"--listen", "127.0.0.1:0", "--cores", "2"}, more)...)
+	return m
+}
+
+// planMutualTLS has no process yet. args add the listener to one.
+func planMutualTLS(t *testing.T) (m *mutualTLS, args []string) {
+	m = &mutualTLS{ca: pki.NewCA("ca"), dir: t.TempDir(), addr: fmt.Sprint("127.0.0.1:", process.FreePort())}
+	return m, append(args, "--listen", "SSL://"+m.addr,
 		"--set", "ssl.keystore.location="+pki.Write(m.dir, "key", m.ca.Issue("broker").PEM()),
 		"--set", "ssl.truststore.certificates="+string(m.ca.CertPEM()), "--set", "ssl.client.auth=required",
 		"--set", "listener.name.ssl.ssl.crl.location="+pki.Write(m.dir, "crl", m.ca.CRL()),
-		"--set", "ssl.principal.mapping.rules=RULE:CN=(.*)/$1/U")...)
-	return m
+		"--set", "ssl.principal.mapping.rules=RULE:CN=(.*)/$1/U")
 }
 
 func (m *mutualTLS) as(who *pki.Identity) *tls.Config {

@@ -1,0 +1,115 @@
+package broker
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sys/unix"
+
+	"millrace/internal/arena"
+	"millrace/internal/vfs"
+	"millrace/protocol"
+)
+
+// The kernel may take the pages of an answer back while that waits for a slow reader. They are read again by another
+// thread than the core's, and go out only if they are what was checked.
+
+const (
+	waitingBatch = 24_000_000 // more than sockets take
+	takenFrom    = 8 * vfs.PageWindow
+)
+
+func TestReclaimUnderAnswer(t *testing.T) {
+	onEngines(t, func(t *testing.T, io string) {
+		m, args := planMutualTLS(t)
+		p, _ := withOldSegment(t, io, 1, waitingBatch, args...)
+		for name, dial := range map[string]func() net.Conn{
+			"plaintext": func() net.Conn { return p.Dial(t) },
+			"TLS":       func() net.Conn { return m.connect(t, m.ca.Issue("alice")) },
+		} {
+			finish := slowReader(t, dial(), 0)
+			rewrite(t, p, 0)
+			before := readByCore(t, p)
+			must(t, finish())
+			if n := readByCore(t, p) - before; n >= vfs.PageWindow {
+				t.Errorf("%s: the core has read %d bytes from the disk", name, n)
+			}
+
+			finish = slowReader(t, dial(), 0)
+			if rewrite(t, p, 1); finish() == nil {
+				t.Errorf("%s: the answer has come to its end over a flipped bit", name)
+			}
+			got := exchange(t, dial(), fetchAll("old")).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+			if protocol.Code(got.ErrorCode) != protocol.CorruptMessage {
+				t.Errorf("%s: the next reader gets error %d and %d bytes", name, got.ErrorCode, len(got.RecordBatches))
+			}
+			rewrite(t, p, 1)
+		}
+		if !strings.Contains(p.Log(), "does not give its records as they were") {
+			t.Error("the log does not say why a connection was closed")
+		}
+	})
+}
+
+// A client that has shut its own direction and reads nothing makes its socket seem ready all the time.
+func TestHalfClosedSlowReader(t *testing.T) {
+	onEngines(t, func(t *testing.T, io string) {
+		p, _ := withOldSegment(t, io, 1, waitingBatch)
+		raw := p.Dial(t)
+		finish := slowReader(t, raw, 0)
+		must(t, raw.(*net.TCPConn).CloseWrite())
+		before := p.CPU(t)
+		time.Sleep(time.Second) // which is what is measured
+		if used := p.CPU(t) - before; used > 200*time.Millisecond {
+			t.Errorf("%v of a processor in a second of waiting", used)
+		}
+		must(t, finish())
+	})
+}
+
+// rewrite has the page cache lose two windows of the old segment, and the disk flip bits in them. A direct write does
+// both without any right; the file keeps its time of change.
+func rewrite(t *testing.T, p *Process, flip byte) {
+	name := filepath.Join(p.Dir, "log", "old-0", "00000000000000000000.log")
+	info, err := os.Stat(name)
+	must(t, err)
+	file, err := os.OpenFile(name, os.O_RDWR|unix.O_DIRECT, 0)
+	must(t, err)
+	defer file.Close()
+	mem, free := arena.Alone(2 * vfs.PageWindow)
+	defer free()
+	_, err = file.ReadAt(mem, takenFrom)
+	must(t, err)
+	mem[len(mem)-1] ^= flip
+	_, err = file.WriteAt(mem, takenFrom)
+	must(t, err)
+	must(t, os.Chtimes(name, time.Time{}, info.ModTime()))
+	time.Sleep(vfs.LookLasts)
+}
+
+// readByCore is how many bytes the thread of the only core has had read from disks. It is known by where it sleeps.
+func readByCore(t *testing.T, p *Process) (bytes int64) {
+	await(t, "the core sleeps", func() bool {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", p.Pid()))
+		for _, dir := range threads {
+			text, _ := os.ReadFile(filepath.Join(dir, "syscall"))
+			var call int
+			if _, _ = fmt.Sscan(string(text), &call); call == unix.SYS_IO_URING_ENTER || call == unix.SYS_EPOLL_PWAIT2 {
+				text, err := os.ReadFile(filepath.Join(dir, "io"))
+				must(t, err)
+				_, count, _ := strings.Cut(string(text), "read_bytes:")
+				_, err = fmt.Sscan(count, &bytes)
+				must(t, err)
+				return true
+			}
+		}
+		return false
+	})
+	return bytes
+}
