@@ -171,15 +171,38 @@ func (w *batchScan) look(pos, next int64) (h batchAt, ok bool) {
 // may lie in the midst of one, where bytes that look like a batch are no proof: only the sums
 // of the whole piece are.
 func (w *batchScan) take(h *batchAt, exact bool) bool {
-	if h.pos < w.tail {
-		w.seek(h.pos)
-		if (!exact || !w.buf.Checked(h.pos)) && !mutant.TrustCold && !w.check(h) {
-			return false
-		}
+	if h.pos < w.tail && (!exact || w.unchecked(h.pos, h.pos+h.size)) && !mutant.TrustCold && !w.check(h) {
+		return false
 	}
 	h.unit, h.need = h.pos, h.pos+h.size
 	h.missing = w.missing(h.pos, h.need)
 	return h.missing < 0
+}
+
+// unchecked says that some of [pos, end) is, as far as that is in memory. A batch may lie in several buffers, and each
+// of them may have been read again.
+func (w *batchScan) unchecked(pos, end int64) bool {
+	for pos < end && w.seek(pos) {
+		next := min(pos+int64(len(w.b)), end)
+		if w.buf != nil && !w.buf.Checked(pos, next) {
+			return true
+		}
+		if pos = next; mutant.TrustRest {
+			break
+		}
+	}
+	return false
+}
+
+// setChecked notes that [pos, end), which is in memory, is right.
+func (w *batchScan) setChecked(pos, end int64) {
+	for pos < end {
+		next := pos + int64(len(w.upTo(pos, end)))
+		if w.buf != nil {
+			w.buf.SetChecked(pos, next)
+		}
+		pos = next
+	}
 }
 
 // check holds the batch against its CRC and, where sums are known, the piece that it belongs to
@@ -201,16 +224,8 @@ func (w *batchScan) check(h *batchAt) bool {
 	w.rd.budget.Work -= int(p.Size())
 	w.rd.stats.ColdChecked += uint64(p.Size())
 	run := checksum.Begin(w.seg.log.sumID(w.seg.base), p.Begin)
-	var bufs [4]struct { // that the piece lies in, and its first batch there
-		buf *readcache.Buf
-		pos int64
-	}
-	n, met := 0, false
+	met := false
 	for pos := p.Begin; pos < p.End; {
-		if w.seek(pos); w.buf != nil && n < len(bufs) && (n == 0 || bufs[n-1].buf != w.buf) {
-			bufs[n].buf, bufs[n].pos = w.buf, pos
-			n++
-		}
 		v := w.header(pos)
 		size := v.WholeSize()
 		if v.Magic() != batch.Magic2 || size < batch.HeaderSize || size > p.End-pos {
@@ -233,8 +248,6 @@ func (w *batchScan) check(h *batchAt) bool {
 		h.rule = "index" // it named no batch
 		return false
 	}
-	for _, x := range bufs[:n] {
-		x.buf.SetChecked(x.pos, p.End)
-	}
+	w.setChecked(p.Begin, p.End)
 	return true
 }

@@ -11,7 +11,6 @@ import (
 	"millrace/internal/queue"
 	"millrace/internal/vfs"
 	"millrace/protocol"
-	"millrace/protocol/batch"
 	"millrace/segment/beside"
 	"millrace/segment/manifest"
 	"millrace/segment/partdir"
@@ -417,12 +416,9 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 		}
 		r.lacked = h.missing
 	}
-	// What the reading has stays while it gets more: also the batch's header, where the piece that is to be
-	// checked begins before it. Else two buffers can take each other's place for ever.
-	pins := x.cold.Pin(nil, unit, h.missing)
-	if h.missing < p {
-		pins = x.cold.Pin(pins, p, p+batch.HeaderSize)
-	}
+	// What the reading has stays while it gets more, also behind what is missing. Else two buffers can take each
+	// other's place for ever, or two windows be looked at in turn.
+	pins := x.cold.Pin(nil, unit, h.need)
 	if buf == nil {
 		buf = rd.readMore(g, readcache.Want{
 			Pos: h.missing, Need: h.need, Wish: rd.wish(r, from), Limit: rd.scanner.tail, Begun: len(pins) > 0,

@@ -148,7 +148,7 @@ func (rd *reader) windowFilled(f fill, w filledWindow) {
 			rd.price.Filled(w.cost, int64(len(w.mem)))
 		}
 		rd.stats.ColdBytes += uint64(len(w.mem))
-		f.buf.Mapped(rd.pool.Borrow(w.mem, w.pages.done))
+		f.buf.Mapped(rd.pool.Borrow(w.mem, w.pages.done), rd.now)
 		rd.wake(f.seg, f.buf, protocol.None)
 	}
 }
@@ -167,7 +167,7 @@ func (rd *reader) looked(f fill, here bool) {
 	if !rd.cache.Wants(f.buf) {
 		return
 	}
-	rd.cache.Looked(f.buf, here)
+	rd.cache.Looked(f.buf, here, rd.now)
 	switch {
 	case here:
 		rd.wake(f.seg, f.buf, protocol.None)

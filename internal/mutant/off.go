@@ -60,6 +60,8 @@ const (
 	CleanUnsynced = false
 	// TrustCold: what comes back from the disk is served unchecked.
 	TrustCold = false
+	// TrustRest: a batch counts as checked when its beginning is, whatever was read again of the rest.
+	TrustRest = false
 	// RemoveEarly: segments below a new start go before the start is durable.
 	RemoveEarly = false
 )

@@ -26,6 +26,9 @@ var (
 	NoLease, BeyondUnasked                                 bool
 )
 
+// TrustRest takes bits that flip while the broker runs, which the simulation does not have.
+var TrustRest = tested("trust-rest", "./segment", "TestRotUnderReaders")
+
 // Mutant is one wrong variant.
 type Mutant struct {
 	Name string

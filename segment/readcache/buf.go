@@ -16,7 +16,7 @@ type Buf struct {
 	end  int64      // of its bytes
 	have int64      // bytes below are there
 
-	// Batches that begin in [from, to) were checked. What a reader gets has to be held against its
+	// The bytes in [from, to) were checked. What a reader gets has to be held against its
 	// sums once after it came from the disk, and that is all: memory does not rot as disks do, and
 	// hashing costs more than all else that a cold read does (40 % of its CPU). One range is
 	// enough, since readers go forward; who jumps about checks again.
@@ -171,7 +171,9 @@ func (b *Buf) Pin() *Buf {
 // Unpin ends what Pin began.
 func Unpin(bufs []*Buf) {
 	for _, b := range bufs {
-		b.pins--
+		if b.pins--; b.pins == 0 {
+			b.looks = 0
+		}
 	}
 }
 
@@ -211,17 +213,13 @@ func (b *Buf) Filled(read int) (n int64) {
 // Whole says that nothing of it is missing.
 func (b *Buf) Whole() bool { return !b.filling }
 
-// Checked says that the batch at pos was found to be right since it was read.
-func (b *Buf) Checked(pos int64) bool { return b.from <= pos && pos < b.to }
+// Checked says that its bytes in [pos, end) were found to be right since they were read.
+func (b *Buf) Checked(pos, end int64) bool { return b.from <= pos && end <= b.to }
 
-// SetChecked remembers that the batches that begin in [pos, end) are right.
+// SetChecked remembers that they are.
 func (b *Buf) SetChecked(pos, end int64) {
-	switch {
-	case b.to == pos && b.from < b.to:
-		b.to = end
-	case b.from == end && b.from < b.to:
-		b.from = pos
-	default: // elsewhere: the newer one will be wanted again
-		b.from, b.to = pos, end
-	}
+	if pos <= b.to && b.from <= end {
+		pos, end = min(pos, b.from), max(end, b.to)
+	} // else elsewhere: the newer one will be wanted again
+	b.from, b.to = pos, end
 }

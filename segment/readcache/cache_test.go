@@ -98,7 +98,7 @@ func TestChecked(t *testing.T) {
 		{100, 200, 100, 200}, {200, 300, 100, 300}, {50, 100, 50, 300}, {500, 600, 500, 600}, {0, 50, 0, 50},
 	} {
 		b.SetChecked(c.pos, c.end)
-		if !b.Checked(c.from) || !b.Checked(c.to-1) || b.Checked(c.from-1) || b.Checked(c.to) {
+		if !b.Checked(c.from, c.to) || b.Checked(c.from-1, c.to) || b.Checked(c.from, c.to+1) {
 			t.Fatalf("after %+v: %d to %d", c, b.from, b.to)
 		}
 	}

@@ -1,24 +1,21 @@
 package readcache
 
 import (
-	"time"
-
 	"millrace/internal/arena"
 	"millrace/internal/clock"
 	"millrace/internal/list"
+	"millrace/internal/vfs"
 )
 
 // window is a buffer in the kernel's page cache. It takes nothing of the core's memory, but the kernel
 // may take it back: so somebody looks before it is used, and what was checked holds no longer if it was.
 type window struct {
 	is     bool
-	looked clock.Instant // when it was there; 0: it was in this turn
+	looked clock.Instant // when it was there
+	looks  int           // since it was pinned
 	lost   int           // times in a row that it was taken back
 	passed bool          // a reader has come to its end
 }
-
-// lookLasts is how long a look is believed. What was used just now the kernel takes last.
-const lookLasts = 5 * time.Millisecond
 
 // windows are those of a core.
 type windows struct {
@@ -75,28 +72,35 @@ func (f *File) Retire(pos int64) (b *Buf, mem []byte) {
 func (b *Buf) Lost() int { return b.lost }
 
 // Mapped takes the memory of a window that was filled.
-func (b *Buf) Mapped(mem *arena.Buf) { b.mem, b.have, b.filling, b.looked = mem, b.end, false, 0 }
+func (b *Buf) Mapped(mem *arena.Buf, now clock.Instant) {
+	b.mem, b.have, b.filling, b.looked = mem, b.end, false, now
+}
+
+// A look at a pinned window lasts so many times longer, and twice that after each further one: however long a reading
+// waits for its turn, it comes to find all windows of its batch believed at once.
+const pinnedLasts, mostDoubled = 4, 16
 
 // Hide takes a window out of use until Looked, if the last look is too old: then mem is where to look.
 func (b *Buf) Hide(now clock.Instant) (mem []byte, hidden bool) {
-	if !b.is || b.filling {
+	lasts := vfs.LookLasts
+	if b.pins > 0 {
+		lasts *= pinnedLasts << min(b.looks, mostDoubled)
+	}
+	if !b.is || b.filling || now <= b.looked.Add(lasts) {
 		return nil, false
 	}
-	if b.looked == 0 {
-		b.looked = now
-	}
-	if b.pins > 0 || now <= b.looked.Add(lookLasts) {
-		return nil, false
+	if b.pins > 0 {
+		b.looks++
 	}
 	b.have, b.filling = b.pos, true
 	return b.mem.Mem, true
 }
 
 // Looked says whether the kernel still has what was in a hidden window. If not, it is to be filled again.
-func (c *Cache) Looked(b *Buf, here bool) {
+func (c *Cache) Looked(b *Buf, here bool, now clock.Instant) {
 	if here {
 		b.lost = 0
-		b.Mapped(b.mem)
+		b.Mapped(b.mem, now)
 		return
 	}
 	c.pool.Release(b.mem)

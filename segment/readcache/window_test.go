@@ -13,12 +13,12 @@ func TestWindow(t *testing.T) {
 	pool := arena.New(8 << 20)
 	c := New(pool, func() bool { return false })
 	var f File
-	lent := 0
+	lent, now := 0, clock.Instant(1e9)
 	back := func() { lent-- }
 	fill := func(b *Buf) {
 		_, n := b.Window()
 		lent++
-		b.Mapped(pool.Borrow(make([]byte, n), back))
+		b.Mapped(pool.Borrow(make([]byte, n), back), now)
 	}
 	b := c.AddWindow(&f, 64<<10, Want{Pos: 70_000, Limit: 100_000})
 	if off, n := b.Window(); off != 64<<10 || n != 100_000-64<<10 || f.At(70_000) != b || b.Has(70_001) {
@@ -26,7 +26,6 @@ func TestWindow(t *testing.T) {
 	}
 	fill(b)
 	b.SetChecked(64<<10, 90_000)
-	now := clock.Instant(1e9)
 	if _, hidden := b.Hide(now); hidden {
 		t.Fatal("hidden in the turn in which it came")
 	}
@@ -34,8 +33,8 @@ func TestWindow(t *testing.T) {
 	if _, hidden := b.Hide(now); !hidden || b.Has(70_001) {
 		t.Fatal("used without a look")
 	}
-	c.Looked(b, true)
-	if !b.Checked(70_000) || !b.Has(70_001) {
+	c.Looked(b, true, now)
+	if !b.Checked(70_000, 80_000) || !b.Has(70_001) {
 		t.Fatal("still there, and checked again")
 	}
 	if _, hidden := b.Hide(now); hidden {
@@ -44,9 +43,9 @@ func TestWindow(t *testing.T) {
 	if _, hidden := b.Hide(now.Add(time.Second)); !hidden {
 		t.Fatal("used without a look")
 	}
-	c.Looked(b, false)
-	if b.Checked(70_000) || b.Has(70_001) || b.Lost() != 1 || lent != 0 {
-		t.Fatalf("taken back: checked %v, lost %d times, %d lent", b.Checked(70_000), b.Lost(), lent)
+	c.Looked(b, false, now)
+	if b.Checked(70_000, 80_000) || b.Has(70_001) || b.Lost() != 1 || lent != 0 {
+		t.Fatalf("taken back: checked %v, lost %d times, %d lent", b.Checked(70_000, 80_000), b.Lost(), lent)
 	}
 	fill(b)
 	if retired, _ := f.Retire(70_000); retired != nil {
@@ -71,5 +70,33 @@ func TestWindow(t *testing.T) {
 	c.Drop(&f)
 	if lent != 0 || pool.Held() != 0 {
 		t.Fatalf("%d windows and %d bytes are held in the end", lent, pool.Held())
+	}
+}
+
+// A window that was read ahead, or is pinned, may have waited for long. Who is always late gets it all the same.
+func TestWindowsThatWaited(t *testing.T) {
+	pool := arena.New(8 << 20)
+	c, now := New(pool, nil), clock.Instant(1e9)
+	b := c.AddWindow(new(File), 4096, Want{Limit: 4096})
+	b.Mapped(pool.Borrow(make([]byte, 4096), func() {}), now)
+	looks := func() (n int) {
+		for ; n < 20; n++ {
+			now = now.Add(time.Second)
+			if _, hidden := b.Hide(now); !hidden {
+				break
+			}
+			c.Looked(b, true, now)
+		}
+		return n
+	}
+	if n := looks(); n != 20 {
+		t.Errorf("believed a second later, after %d looks", n)
+	}
+	for range 2 {
+		b.Pin()
+		if n := looks(); n != 6 { // 20 ms, doubled so often
+			t.Errorf("pinned: %d looks", n)
+		}
+		Unpin([]*Buf{b})
 	}
 }
