@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"millrace/internal/cgroup"
 )
 
 // The cache of written data is like the kernel's page cache: it may fill the memory that
@@ -41,17 +43,8 @@ type host struct{ files fs.FS }
 func (h host) memory() (m memory, ok bool) {
 	info := h.table("proc/meminfo")
 	m.usable, m.free = info["MemTotal:"]<<10, info["MemAvailable:"]<<10
-	limit, used := h.number("sys/fs/cgroup/memory.max"), h.number("sys/fs/cgroup/memory.current")
-	dir := "sys/fs/cgroup/"
-	if limit == 0 { // cgroup v1
-		dir = "sys/fs/cgroup/memory/"
-		limit = h.number(dir + "memory.limit_in_bytes")
-		used = h.number(dir + "memory.usage_in_bytes")
-	}
-	if limit > 0 && limit < m.usable {
-		m.usable = limit
-		cached := h.table(dir + "memory.stat")["inactive_file"] // the kernel gives it up at once
-		m.free = min(m.free, limit-used+cached)
+	if l := cgroup.Read(h.files); l.Memory > 0 && l.Memory < m.usable {
+		m.usable, m.free = l.Memory, min(m.free, l.Free)
 	}
 	statm := strings.Fields(h.text("proc/self/statm"))
 	if len(statm) > 1 {
@@ -73,12 +66,6 @@ func (h host) text(name string) string {
 		return ""
 	}
 	return strings.TrimSpace(string(b))
-}
-
-// number is a file's only number; 0 when there is none, as in "max".
-func (h host) number(name string) int64 {
-	n, _ := strconv.ParseInt(h.text(name), 10, 64)
-	return n
 }
 
 // table reads lines of a name and a number.

@@ -20,7 +20,7 @@ const (
 
 func TestMemoryOfTheMachine(t *testing.T) {
 	m, ok := files(map[string]string{
-		"proc/meminfo": info, "sys/fs/cgroup/memory.max": "max\n", "sys/fs/cgroup/memory.current": "5\n",
+		"proc/meminfo": info, "proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "max\n",
 	}).memory()
 	if want := (memory{16 * gib, 8 * gib, 1 * gib, 999 * 4096}); !ok || m != want {
 		t.Fatalf("%+v, want %+v", m, want)
@@ -32,18 +32,13 @@ func TestMemoryOfTheMachine(t *testing.T) {
 
 // A cgroup's limit counts when it is lower; what it holds of the page cache counts as free.
 func TestMemoryOfACgroup(t *testing.T) {
-	for _, names := range [][3]string{
-		{"sys/fs/cgroup/memory.max", "sys/fs/cgroup/memory.current", "sys/fs/cgroup/memory.stat"},
-		{"sys/fs/cgroup/memory/memory.limit_in_bytes", "sys/fs/cgroup/memory/memory.usage_in_bytes",
-			"sys/fs/cgroup/memory/memory.stat"},
-	} {
-		m, ok := files(map[string]string{
-			"proc/meminfo": info, names[0]: "4294967296\n", names[1]: "3221225472\n",
-			names[2]: "anon 5\ninactive_file 1073741824\n",
-		}).memory()
-		if want := (memory{4 * gib, 2 * gib, 1 * gib, 999 * 4096}); !ok || m != want {
-			t.Fatalf("%s: %+v, want %+v", names[0], m, want)
-		}
+	const dir = "sys/fs/cgroup/system.slice/millrace.service/"
+	m, ok := files(map[string]string{
+		"proc/meminfo": info, "proc/self/cgroup": "0::/system.slice/millrace.service\n", dir + "memory.max": "4294967296",
+		dir + "memory.current": "3221225472", dir + "memory.stat": "anon 5\ninactive_file 1073741824\n",
+	}).memory()
+	if want := (memory{4 * gib, 2 * gib, 1 * gib, 999 * 4096}); !ok || m != want {
+		t.Fatalf("%+v, want %+v", m, want)
 	}
 }
 

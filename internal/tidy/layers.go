@@ -24,7 +24,7 @@ type layer struct {
 var base = []string{
 	"internal/arena", "internal/clock", "internal/logbuf", "internal/vfs", "internal/invariant", "internal/mutant",
 	"internal/heap", "internal/list", "internal/queue", "internal/spare", "internal/framed", "internal/parallel",
-	"internal/tlsio/stage", "internal/bulk", "internal/secret", "internal/sched",
+	"internal/tlsio/stage", "internal/bulk", "internal/secret", "internal/sched", "internal/cgroup",
 }
 
 const (
@@ -94,6 +94,7 @@ var layers = []layer{
 	{path: "internal/tlsio/keystore", external: []string{"software.sslmate.com", "github.com/pavlo-v-chernykh"}},
 	{path: "internal/framed"},
 	{path: "internal/secret"},
+	{path: "internal/cgroup"},
 	{path: "internal/parallel"},
 	{path: "internal/sched", external: []string{xsys}},
 	{path: "internal/jaas"},

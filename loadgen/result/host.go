@@ -3,11 +3,12 @@ package result
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/internal/cgroup"
 )
 
 // ReadHost tells what this machine is, and what lies below dir. What cannot be found out stays
@@ -74,65 +75,9 @@ func (f files) host() Host {
 			h.Hypervisor = "a virtual machine"
 		}
 	}
-	h.CPULimit, h.MemLimit = f.cgroup()
+	limits := cgroup.Read(os.DirFS(f.root))
+	h.CPULimit, h.MemLimit = limits.CPUs, limits.Memory
 	return h
-}
-
-// cgroup is the tightest limit on the way from this process's group to the root. Controllers of
-// the first version have a hierarchy each, the second version has one for all.
-func (f files) cgroup() (cpus float64, memory int64) {
-	for _, line := range strings.Split(f.text("proc/self/cgroup"), "\n") {
-		number, rest, _ := strings.Cut(line, ":")
-		controllers, path, found := strings.Cut(rest, ":")
-		if !found {
-			continue
-		}
-		base, names := "sys/fs/cgroup", strings.Split(controllers, ",")
-		switch {
-		case number == "0":
-		case slices.Contains(names, "cpu"), slices.Contains(names, "memory"):
-			base = filepath.Join(base, controllers)
-		default:
-			continue
-		}
-		for dir := filepath.Clean("/" + path); ; dir = filepath.Dir(dir) {
-			c, m := f.cgroupLimits(filepath.Join(base, dir))
-			if c > 0 && (cpus == 0 || c < cpus) {
-				cpus = c
-			}
-			if m > 0 && (memory == 0 || m < memory) {
-				memory = m
-			}
-			if dir == "/" {
-				break
-			}
-		}
-	}
-	return cpus, memory
-}
-
-// unlimited and more is what the first version says where there is no limit.
-const unlimited = 1 << 60
-
-// cgroupLimits are those of one group, in the files of either version; 0: none.
-func (f files) cgroupLimits(dir string) (cpus float64, memory int64) {
-	quota, period, _ := strings.Cut(f.text(filepath.Join(dir, "cpu.max")), " ")
-	if quota == "" {
-		quota = f.text(filepath.Join(dir, "cpu.cfs_quota_us"))
-		period = f.text(filepath.Join(dir, "cpu.cfs_period_us"))
-	}
-	q, err1 := strconv.ParseFloat(quota, 64) // "max" is none, and so is -1
-	p, err2 := strconv.ParseFloat(period, 64)
-	if err1 == nil && err2 == nil && q > 0 && p > 0 {
-		cpus = q / p
-	}
-	for _, name := range []string{"memory.max", "memory.limit_in_bytes"} {
-		m, err := strconv.ParseInt(f.text(filepath.Join(dir, name)), 10, 64)
-		if err == nil && m > 0 && m < unlimited {
-			memory = m
-		}
-	}
-	return cpus, memory
 }
 
 func readDisk(dir string) *Disk {

@@ -71,14 +71,6 @@ func TestHostOfFiles(t *testing.T) {
 	if got := f.disk("/database", 0, 55); got.Filesystem != "ext4" { // not below /data
 		t.Errorf("%+v", got)
 	}
-	old := tree(t, map[string]string{
-		"proc/self/cgroup": "4:memory:/m\n3:cpu,cpuacct:/c\n",
-		"sys/fs/cgroup/cpu,cpuacct/c/cpu.cfs_quota_us": "50000", "sys/fs/cgroup/cpu,cpuacct/c/cpu.cfs_period_us": "100000",
-		"sys/fs/cgroup/memory/m/memory.limit_in_bytes": "4096", "sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712",
-	})
-	if c, m := old.cgroup(); c != 0.5 || m != 4096 {
-		t.Errorf("limits of the first version: %v %v", c, m)
-	}
 }
 
 func TestThisHost(t *testing.T) {

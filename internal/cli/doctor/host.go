@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"millrace/internal/cgroup"
 	"millrace/netio"
 
 	"golang.org/x/sys/unix"
@@ -137,7 +138,7 @@ func (h host) locked() Check {
 
 func (h host) processors() Check {
 	found := fmt.Sprintf("%d", h.cpus)
-	quota := h.quota()
+	quota := h.cgroup().CPUs
 	if quota > 0 {
 		found += fmt.Sprintf(", cgroup quota %.1f", quota)
 	}
@@ -145,22 +146,14 @@ func (h host) processors() Check {
 		"two or more let the cores and the rest of the process run side by side")
 }
 
-// quota is the cgroup's processors, 0 without a limit.
-func (h host) quota() float64 {
-	var max, period float64
-	if n, _ := fmt.Sscanf(h.text("sys/fs/cgroup/cpu.max"), "%f %f", &max, &period); n == 2 && period > 0 {
-		return max / period
-	}
-	return 0
-}
+func (h host) cgroup() cgroup.Limits { return cgroup.Read(os.DirFS(filepath.Join("/", h.root))) }
 
 func (h host) memory() Check {
 	free := kibibytes(h.field("proc/meminfo", "MemAvailable"))
 	found := size(free) + " available"
-	if limit, err := strconv.ParseUint(h.text("sys/fs/cgroup/memory.max"), 10, 64); err == nil {
-		found += ", cgroup limit " + size(limit)
-		used, _ := strconv.ParseUint(h.text("sys/fs/cgroup/memory.current"), 10, 64)
-		free = min(free, limit-min(used, limit))
+	if l := h.cgroup(); l.Memory > 0 {
+		found += ", cgroup limit " + size(uint64(l.Memory))
+		free = min(free, uint64(l.Free))
 	}
 	bad := Warn
 	if free < needMemory {
