@@ -43,7 +43,7 @@ func (t *fetchTask) answer(c *Core) {
 		return
 	}
 	meta := c.encodeFetch(t, b.Mem[:0], sessionID, c.net.ThrottleMillis(cn))
-	mapped := t.lineUp(meta)
+	windows := t.lineUp(meta)
 	if len(t.cuts) > 0 && !cn.Session().Internal {
 		c.noteDelivery(t)
 	}
@@ -51,7 +51,7 @@ func (t *fetchTask) answer(c *Core) {
 	if t.code != protocol.None {
 		c.requests.Count(protocol.Fetch, t.code)
 	}
-	c.net.RespondPieces(cn, t.to, b, t.pieces, len(meta)+records, mapped)
+	c.net.RespondPieces(cn, t.to, b, t.pieces, len(meta)+records, windows)
 }
 
 // fits says whether what was read goes into an answer that has total bytes of records: the first goes whole (KIP-74).
@@ -197,8 +197,8 @@ func countTopics(items []fetchItem) int {
 	return n
 }
 
-// lineUp puts the pieces of the answer together, whose meta bytes are mem. mapped: some lie in the page cache.
-func (t *fetchTask) lineUp(mem []byte) (mapped bool) {
+// lineUp puts the pieces of the answer together, whose meta bytes are mem. So many lie in the page cache.
+func (t *fetchTask) lineUp(mem []byte) (windows int) {
 	dst, at := t.pieces[:0], 0
 	for _, cut := range t.cuts {
 		if cut.pos > at {
@@ -209,14 +209,16 @@ func (t *fetchTask) lineUp(mem []byte) (mapped bool) {
 		s := t.subs[it.core]
 		r := &s.reads[it.read]
 		for _, e := range s.extents[r.from:r.to] {
-			dst, mapped = append(dst, conn.Piece(e.Mem)), mapped || e.Buf.Borrowed()
+			if dst = append(dst, conn.Piece(e.Mem)); e.Buf.Borrowed() {
+				windows++
+			}
 		}
 	}
 	if at < len(mem) {
 		dst = append(dst, conn.Piece(mem[at:]))
 	}
 	t.pieces = dst
-	return mapped
+	return windows
 }
 
 // metaMax is the room that the answer takes at most, without its records.

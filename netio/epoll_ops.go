@@ -327,7 +327,7 @@ func (e *epoll) startSend(op *Op) {
 func (e *epoll) send(fd int32, f Flags, mem []byte, vec []iovec) (n, want int, errno unix.Errno) {
 	flags := sendFlags(f&Continued != 0)
 	if e.o.hasMapped(vec) {
-		n, errno = e.o.sendMapped(fd, vec, &e.work)
+		n, errno = e.o.sendMapped(fd, f, vec, &e.work)
 		return n, int(totalLen(vec)), errno
 	}
 	e.calls++

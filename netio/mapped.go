@@ -14,7 +14,7 @@ import (
 const (
 	// mappedLeast is from where on sendfile is cheaper than a copy.
 	mappedLeast = 32 << 10
-	// mappedRun is about how many bytes of smaller pieces are looked at before the socket has shown that it takes them.
+	// mappedRun is about how many bytes are looked at for one copy, of which the socket may take few.
 	mappedRun = 256 << 10
 )
 
@@ -37,31 +37,35 @@ func (o *Options) hasMapped(vec []iovec) bool {
 	return false
 }
 
+// byFile says whether a piece that is a file's goes by sendfile.
+func byFile(p iovec, f Flags) bool { return p.len >= mappedLeast && f&CopyMapped == 0 }
+
 // toCopy is how many pieces from the first on are sent together, as memory.
-func (o *Options) toCopy(vec []iovec) int {
+func (o *Options) toCopy(vec []iovec, f Flags) int {
 	bytes := uint64(0)
 	for k, p := range vec {
 		if _, _, ok := o.Mapped.File(p.base); !ok {
 			continue
 		}
-		if bytes += p.len; p.len >= mappedLeast || bytes > mappedRun || !o.Mapped.Resident(p.base) {
+		if byFile(p, f) || bytes >= mappedRun || !o.Mapped.Resident(p.base) {
 			return k
 		}
+		bytes += p.len
 	}
 	return len(vec)
 }
 
 // sendMapped sends what the socket takes now, as far as it is resident. An error comes only when nothing was sent.
-func (o *Options) sendMapped(fd int32, vec []iovec, w *work) (n int, errno unix.Errno) {
+func (o *Options) sendMapped(fd int32, f Flags, vec []iovec, w *work) (n int, errno unix.Errno) {
 	for len(vec) > 0 {
 		var sent, want int
-		k := o.toCopy(vec)
+		k := o.toCopy(vec, f)
 		uncopied := k == 0
 		switch {
 		case !uncopied:
 			want = int(totalLen(vec[:k]))
 			sent, errno = sendPieces(fd, vec[:k], k < len(vec))
-		case vec[0].len >= mappedLeast && o.Mapped.Resident(vec[0].base):
+		case byFile(vec[0], f) && o.Mapped.Resident(vec[0].base):
 			file, off, _ := o.Mapped.File(vec[0].base)
 			k, want = 1, int(vec[0].len)
 			sent, errno = sendfile(fd, file, off, want)

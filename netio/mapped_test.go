@@ -163,6 +163,11 @@ func TestSendStopsAtAbsentPages(t *testing.T) {
 				}
 			}
 			do(OpSend, absent, int32(size))
+			before := h.ring.Uncopied()
+			c := h.do(Op{Kind: OpSend, Flags: CopyMapped, Fd: *from, Vec: absent})
+			if c.Res <= 0 || h.ring.Uncopied() != before {
+				t.Errorf("%d bytes, of which %d were not copied", c.Res, h.ring.Uncopied()-before)
+			}
 		}
 	})
 }

@@ -74,13 +74,14 @@ const (
 type Flags uint16
 
 const (
-	WaitAll   Flags = 1 << iota // see OpRecv, OpSend
-	Dsync                       // see OpWrite
-	ZeroCopy                    // a wish, for OpSend to TCP: the bytes may go out uncopied where that pays
-	Abort                       // see OpShutdown
-	Drained                     // see OpRecv
-	Continued                   // for OpSend: another one follows at once, so a last packet that is not full may wait
-	Small                       // see OpRecv
+	WaitAll    Flags = 1 << iota // see OpRecv, OpSend
+	Dsync                        // see OpWrite
+	ZeroCopy                     // a wish, for OpSend to TCP: the bytes may go out uncopied where that pays
+	Abort                        // see OpShutdown
+	Drained                      // see OpRecv
+	Continued                    // for OpSend: another one follows at once, so a last packet that is not full may wait
+	Small                        // see OpRecv
+	CopyMapped                   // for OpSend: the socket gets copies of what is Mapped, not the pages
 )
 
 // SmallMost is up to how many bytes a receive counts as Small.

@@ -49,7 +49,7 @@ func long(op *Op) bool { return len(op.Mem)+int(totalLen(pieces(op.Vec))) >= lon
 
 // sendMapped sends at once. If the socket is full the ring sends nothing, when it has room.
 func (u *uring) sendMapped(op *Op) bool {
-	n, errno := u.o.sendMapped(op.Fd, pieces(op.Vec), &u.work)
+	n, errno := u.o.sendMapped(op.Fd, op.Flags, pieces(op.Vec), &u.work)
 	switch errno {
 	case 0:
 		u.finish(op.Tag, int32(n))

@@ -26,4 +26,5 @@
 //	    (stage.go).
 //	I9  Beside writers long responses take the core for one slice a turn, together (slices.go).
 //	I10 What lies in the page cache is encrypted only right after netio.OpPopulate, however long it has waited.
+//	I11 Clients that stop reading keep only a bounded part of the page cache from the kernel (pinned.go).
 package conn

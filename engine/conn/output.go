@@ -33,9 +33,10 @@ type output struct {
 	held    bool        // it waits for a timer: there was no memory to encrypt into, or no room in the socket
 	refused bool        // the last send took nothing
 
-	mapped     bool // some of pieces lie in the page cache
-	populating bool // the operation under way makes them resident
-	resident   bool // that has just ended
+	mapped     bool  // some of pieces lie in the page cache
+	populating bool  // the operation under way makes them resident
+	resident   bool  // that has just ended
+	pinned     int64 // bytes of the page cache that the socket may keep; 0: it gets copies
 
 	slice slice
 	cut   cut
@@ -116,6 +117,9 @@ func (s *Set) sendUpTo(cn *Conn, limit uint64) (bytes uint64) {
 	if out.copies < copiesMost && cn.due.held == cn.due.head { // so that those before come free
 		op.Flags = netio.ZeroCopy
 	}
+	if out.mapped && out.pinned == 0 {
+		op.Flags = netio.CopyMapped
+	}
 	out.sending, out.slice.received = true, s.core.Stats.Copied.Received
 	s.op(op)
 	return bytes
@@ -162,7 +166,8 @@ func (s *Set) lineUp(cn *Conn) {
 				s.look(cn)
 			}
 		case r.pieces != nil:
-			out.pieces, out.mapped = append(out.pieces, r.pieces...), out.mapped || r.mapped
+			out.pieces, out.mapped = append(out.pieces, r.pieces...), out.mapped || r.windows > 0
+			s.pin(cn, r)
 		case len(out.pieces) > 0 && due.at(out.queued-1).buf == r.buf:
 			out.pieces[len(out.pieces)-1].Len += uint64(len(r.mem)) // it lies behind that one
 		default:

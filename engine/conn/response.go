@@ -31,7 +31,7 @@ type response struct {
 	buf     *arena.Buf  // has mem, and perhaps that of its neighbours
 	mem     []byte      // what is sent
 	pieces  []netio.Vec // or these, which the task keeps
-	mapped  bool        // some of them lie in the page cache
+	windows int         // so many of them lie in the page cache
 	size    int
 	copied  int // bytes of the request that its handler has a copy of
 	started clock.Instant
@@ -111,10 +111,10 @@ func (s *Set) Respond(cn *Conn, to Ref, mem []byte) {
 }
 
 // RespondPieces is Respond for what lies in several places, size bytes in all. The task keeps
-// them until it is released. mapped: some are netio.Mapped.
-func (s *Set) RespondPieces(cn *Conn, to Ref, buf *arena.Buf, pieces []netio.Vec, size int, mapped bool) {
+// them until it is released. So many windows of them are netio.Mapped.
+func (s *Set) RespondPieces(cn *Conn, to Ref, buf *arena.Buf, pieces []netio.Vec, size, windows int) {
 	r := cn.due.at(to.seq)
-	r.buf, r.pieces, r.size, r.mapped = buf, pieces, size, mapped
+	r.buf, r.pieces, r.size, r.windows = buf, pieces, size, windows
 	s.done(cn, r, responseReady)
 }
 

@@ -80,6 +80,7 @@ type Set struct {
 	responses int64 // bytes of responses' buffers
 	promised  int64 // responses that have none yet
 	copied    int64 // bytes of requests that handlers have copies of
+	pinned    int64 // bytes of the page cache that sockets may keep
 	large     largeFrames
 	wide      wideFrames
 	frame     Frame // that is being served
