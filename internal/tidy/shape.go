@@ -64,6 +64,7 @@ var leftOpen = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
 var mayskip = map[string]string{
 	"test/broker/monitoring_test.go": "needs Prometheus, which .ci/run installs",
 	"test/broker/fulldisk_test.go":   "mounts a small file system, which takes root",
+	"test/broker/cgroup_test.go":     "makes a cgroup of version 1 below its own, which takes root",
 	"test/chaos/loop_test.go":        "needs FUSE and a loop device, which take root",
 	"test/broker/sasl_test.go":       "one test needs kcat",
 	"internal/sim/broker_test.go":    "-seed runs one seed only, and no mutant",

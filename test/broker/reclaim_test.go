@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"fmt"
 	"net"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
@@ -71,6 +73,41 @@ func TestHalfClosedSlowReader(t *testing.T) {
 		}
 		must(t, finish())
 	})
+}
+
+// A follower that was away is sent what its leader has only in the page cache, and no link suffers.
+func TestFollowerCatchesUpFromPages(t *testing.T) {
+	for _, link := range []string{"plaintext", "TLS"} {
+		t.Run(link, func(t *testing.T) {
+			c := planTrio(t)
+			if link == "TLS" {
+				c.secure()
+			}
+			c.start()
+			must(t, c.Create(t.Context(), "old", 3, "segment.bytes", "10000000"))
+			late := c.Nodes[2]
+			_, err := late.Stop(time.Minute)
+			must(t, err)
+			cl := dialled(t, c.Nodes[0].Addr, kgo.DefaultProduceTopic("old"), kgo.MetadataMinAge(50*time.Millisecond),
+				kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+			for range 45 {
+				must(t, cl.ProduceSync(within(t, time.Minute), kgo.SliceRecord(randomBytes(900_000))).FirstErr())
+			}
+			must(t, c.Stop())
+			c.start()
+			mapped := false
+			for _, n := range c.Nodes {
+				maps, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", n.Pid()))
+				mapped = mapped || bytes.Contains(maps, []byte(".log\n"))
+				if said := n.Log(); strings.Contains(said, "damage") || strings.Contains(said, "TLS record") {
+					t.Errorf("node %d has got wrong bytes", n.ID)
+				}
+			}
+			if !mapped {
+				t.Error("nobody has read in the page cache")
+			}
+		})
+	}
 }
 
 // rewrite has the page cache lose two windows of the old segment, and the disk flip bits in them. A direct write does

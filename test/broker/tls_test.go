@@ -191,11 +191,18 @@ func TestSlowTLSClients(t *testing.T) {
 	m.Stop(t)
 }
 
-func TestTLSBetweenPeers(t *testing.T) {
-	c, ca := planTrio(t), pki.NewCA("ca")
+// secure has the brokers speak TLS with each other.
+func (c trio) secure() (ca *pki.Identity) {
+	ca = pki.NewCA("ca")
 	c.Settings["peer.security.protocol"], c.Settings["listener.name.peer.ssl.client.auth"] = "SSL", "required"
 	c.Settings["ssl.keystore.location"] = pki.Write(c.Dir, "key", ca.Issue("broker").PEM())
 	c.Settings["ssl.truststore.location"] = pki.Write(c.Dir, "ca", ca.CertPEM())
+	return ca
+}
+
+func TestTLSBetweenPeers(t *testing.T) {
+	c := planTrio(t)
+	ca := c.secure()
 	c.start()
 	for _, topic := range []string{"a", "b", "c"} {
 		must(t, c.Create(t.Context(), topic, 1, "min.insync.replicas", "3"))

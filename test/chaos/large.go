@@ -36,6 +36,8 @@ type largeTrial struct {
 	admin   *kgo.Client
 	dirs    []string
 	readers *slowReaders
+
+	reclaimed int64 // KiB
 }
 
 var largeHarms = []struct {
@@ -78,6 +80,7 @@ func (t *trial) large(ctx context.Context) error {
 		return cmp.Or(x.write(limit), x.read(limit), harm.do(x, limit, round), x.read(limit), x.b.gone())
 	})
 	t.figure["batches_read"], t.figure["mb_read"] = x.readers.batches.Load(), x.readers.bytes.Load()/1e6
+	t.figure["mb_reclaimed"] = x.reclaimed >> 10
 	if x.readers.Close(); err != nil {
 		return errors.Join(err, x.readers.Errors())
 	}
@@ -126,6 +129,7 @@ func (x *largeTrial) reclaim(context.Context, int) error {
 		return fmt.Errorf("chaos: pidfd: %w", err)
 	}
 	defer unix.Close(pid)
+	before, _ := x.b.Status("RssFile")
 	maps, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", x.b.Pid()))
 	for line := range strings.Lines(string(maps)) {
 		var span [2]uintptr // an iovec
@@ -136,6 +140,8 @@ func (x *largeTrial) reclaim(context.Context, int) error {
 				unix.MADV_PAGEOUT, 0, 0)
 		}
 	}
+	after, _ := x.b.Status("RssFile")
+	x.reclaimed += max(before-after, 0)
 	return err
 }
 
