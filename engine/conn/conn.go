@@ -188,6 +188,7 @@ func (s *Set) reap(cn *Conn) {
 	cn.due.head = cn.due.tail
 	s.giveBack(cn)
 	s.unpin(cn)
+	s.unqueue(cn)
 	s.dropInput(cn)
 	if cn.tls != nil {
 		cn.tls.Release()

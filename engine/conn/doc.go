@@ -17,7 +17,7 @@
 //	I3  A request is answered exactly once, or its connection is closed.
 //	I4  Memory that an operation names is held until that has ended.
 //	I5  Receive buffers and responses have parts of the core's memory that they cannot exceed, and
-//	    none can keep the others from finishing (memory.go, large.go).
+//	    none can keep the others from finishing (memory.go, large.go, crowd.go).
 //	I6  Until it has a principal, a connection takes a bounded time, and nothing of the others' receive
 //	    buffers (guest.go); only the requests of a login are decoded (login.go).
 //	I7  Wide requests of the cold APIs cannot take most of a core, however many they are: not to be received, nor to

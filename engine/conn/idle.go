@@ -1,9 +1,6 @@
 package conn
 
-import (
-	"millrace/internal/clock"
-	"millrace/netio"
-)
+import "millrace/internal/clock"
 
 // idleCheck is the look at all connections that comes once in a while.
 type idleCheck struct {
@@ -110,7 +107,6 @@ func (s *Set) checkConn(cn *Conn, span clock.Instant, short bool) (busy bool) {
 	if age < quiet || in.wr > in.rd {
 		return true
 	}
-	in.op = opCancelled
-	s.op(netio.Op{Kind: netio.OpCancel, Fd: cn.fd, Target: cn.tag(TagRecv), Tag: tagNobody})
+	s.cancelReceive(cn)
 	return busy
 }

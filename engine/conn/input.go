@@ -43,6 +43,7 @@ const (
 type input struct {
 	op       inputOp
 	producer bool // it has sent Produce: not read while storage is behind
+	queued   bool // it waits for a buffer, behind those who did before
 	small    int8 // receives in a row that were, up to smallFrom
 
 	buf    *arena.Buf
@@ -73,12 +74,18 @@ func (s *Set) Read(cn *Conn, behind bool) (ended bool) {
 		if cn.paused&PauseBudget != 0 && cn.open() && in.op == opNone {
 			s.rest(cn)
 		}
+		if cn.paused&pausedWaiting == 0 { // it is held up by something else, and has left the queue
+			s.unqueue(cn)
+		}
 		return false
 	case cn.phase == phaseEnded:
 		s.endWhenAnswered(cn)
 		return cn.open()
 	case cn.handshake != nil:
 		s.readHandshake(cn)
+		return false
+	case s.givesWay(cn):
+		s.giveWay(cn)
 		return false
 	case in.producer && behind:
 		s.pause(cn, PauseStorage)
@@ -87,10 +94,11 @@ func (s *Set) Read(cn *Conn, behind bool) (ended bool) {
 		if cn.large.listed {
 			s.waitForLarge(cn)
 		} else {
-			s.pause(cn, PauseMemory)
+			s.queue(cn)
 		}
 		return false
-	case s.inWide(cn) && s.wide.defersRead(s, cn):
+	}
+	if s.unqueue(cn); s.inWide(cn) && s.wide.defersRead(s, cn) {
 		return false
 	}
 	op := s.receive(cn)
@@ -111,6 +119,8 @@ func (s *Set) receive(cn *Conn) netio.Op {
 	case in.need > 0 && missing >= waitAllFrom, in.align.aligned && missing > 0:
 		op.Mem, op.Flags = op.Mem[:min(missing, len(op.Mem), in.piece)], netio.WaitAll
 		return op
+	case s.crowd.queued > 0 && missing > 0:
+		op.Mem = op.Mem[:min(missing, len(op.Mem))]
 	case s.wantsHead(in):
 		op.Mem = op.Mem[:min(frameHead, len(op.Mem))]
 	case in.wr == 0 && in.frame > waitAllFrom && in.frame < len(op.Mem):

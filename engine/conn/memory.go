@@ -74,7 +74,7 @@ func (s *Set) memory(n int) *arena.Buf {
 func (s *Set) roomFor(cn *Conn, have int) int {
 	in := &cn.in
 	want := max(in.need, have+1, 4)
-	if !s.large.ample(s) || s.received > s.core.Pool.Budget()/inputParts*smallParts/2 {
+	if !s.large.ample(s) || s.received > s.smallShare()/2 {
 		more := 2 * have
 		if have >= arena.MaxSize { // from here on it grows without a copy
 			more = have + max(have/4, arena.MaxSize)
@@ -95,7 +95,7 @@ func (s *Set) takeInput(cn *Conn, n, have int) *arena.Buf {
 		return s.guestInput(cn, have)
 	}
 	size := int64(arena.SizeFor(n))
-	if cn.large.listed && have >= inputMin || n > smallFrame {
+	if cn.large.listed && (have >= inputMin || !s.smallFits(n)) || n > smallFrame {
 		instead := int64(0)
 		if b := cn.in.buf; b != nil && b.Mark == markLarge && b.Refs() == 1 {
 			instead = int64(len(b.Mem))
@@ -114,9 +114,8 @@ func (s *Set) takeInput(cn *Conn, n, have int) *arena.Buf {
 			return nil
 		}
 		n = max(min(cn.in.need, smallFrame), inputMin, have+1)
-		size = int64(arena.SizeFor(n))
 	}
-	if s.received+size > s.core.Pool.Budget()/inputParts*smallParts {
+	if n = s.smallGrant(cn, n, have); n == 0 {
 		return nil
 	}
 	b := s.memory(n)

@@ -150,9 +150,9 @@ func (s *Set) done(cn *Conn, r *response, state responseState) {
 }
 
 // look has the connection's next frames served in this turn, if there may be some, and has it
-// read on.
+// read on. One that is queued for a buffer would get ahead of the others by that.
 func (s *Set) look(cn *Conn) {
-	if cn.in.wr > cn.in.rd || cn.in.op == opNone || cn.gate == gateClosing {
+	if !cn.in.queued && (cn.in.wr > cn.in.rd || cn.in.op == opNone) || cn.gate == gateClosing {
 		s.serveSoon(cn)
 	}
 }

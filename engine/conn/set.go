@@ -81,6 +81,7 @@ type Set struct {
 	promised  int64 // responses that have none yet
 	copied    int64 // bytes of requests that handlers have copies of
 	pinned    int64 // bytes of the page cache that sockets may keep
+	crowd     crowd
 	large     largeFrames
 	wide      wideFrames
 	frame     Frame // that is being served
@@ -116,6 +117,7 @@ func (s *Set) Begin(now clock.Instant) {
 func (s *Set) Resume() {
 	if len(s.waiting) > 0 && s.now >= s.retry {
 		s.retry = s.now + retryPause + clock.Instant(len(s.waiting))*retryEach
+		s.recall()
 		for i, cn := range s.waiting {
 			s.waiting[i] = nil
 			s.resume(cn, pausedWaiting)
