@@ -85,7 +85,7 @@ func (e *epoll) startFile(op *Op) {
 
 // takeFiles collects what the workers have done.
 func (e *epoll) takeFiles() {
-	for _, d := range e.files.take() {
+	for _, d := range e.files.done.take() {
 		e.fileEnded(d.slot, d.res)
 	}
 }

@@ -2,7 +2,6 @@ package netio
 
 import (
 	"sync"
-	"sync/atomic"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -40,10 +39,8 @@ type filePool struct {
 	idle    int
 	workers int
 	closed  bool
-	done    []fileDone
 
-	some  atomic.Bool // done is not empty
-	taken []fileDone  // the ring's side of done: both are used again and again
+	done  outbox[fileDone]
 	ended sync.WaitGroup
 }
 
@@ -81,18 +78,6 @@ func (f *filePool) withdraw(slot int32) bool {
 	return false
 }
 
-// take returns what is done; the slice is valid until the next call.
-func (f *filePool) take() []fileDone {
-	if !f.some.Load() {
-		return nil
-	}
-	f.mu.Lock()
-	f.some.Store(false)
-	f.done, f.taken = f.taken[:0], f.done
-	f.mu.Unlock()
-	return f.taken
-}
-
 func (f *filePool) run() {
 	f.mu.Lock()
 	for {
@@ -107,14 +92,7 @@ func (f *filePool) run() {
 		}
 		op := f.queue.Pop()
 		f.mu.Unlock()
-
-		res := op.do()
-
-		f.mu.Lock()
-		f.done = append(f.done, fileDone{op.slot, res})
-		f.some.Store(true)
-		f.mu.Unlock()
-		f.waker.wake()
+		f.done.put(fileDone{op.slot, op.do()}, f.waker)
 		f.mu.Lock()
 	}
 }

@@ -19,10 +19,7 @@ type populator struct {
 	turns  chan struct{}
 	ended  sync.WaitGroup
 	closed atomic.Bool
-
-	mu   sync.Mutex
-	done []Completion
-	some atomic.Bool // done is not empty
+	done   outbox[Completion]
 }
 
 // start begins an op, or says that it is done.
@@ -38,14 +35,7 @@ func (p *populator) start(m Mapped, op *Op, w *waker) (done bool) {
 		p.turns = make(chan struct{}, populators)
 	}
 	tag, rest := op.Tag, slices.Clone(vec)
-	p.ended.Go(func() {
-		c := Completion{Tag: tag, Res: p.populate(m, rest)}
-		p.mu.Lock()
-		p.done = append(p.done, c)
-		p.some.Store(true)
-		p.mu.Unlock()
-		w.wake()
-	})
+	p.ended.Go(func() { p.done.put(Completion{Tag: tag, Res: p.populate(m, rest)}, w) })
 	return false
 }
 
@@ -62,16 +52,9 @@ func (p *populator) populate(m Mapped, vec []iovec) (res int32) {
 
 // take moves the completions that there are.
 func (p *populator) take(to *queue.Queue[Completion]) {
-	if !p.some.Load() {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, c := range p.done {
+	for _, c := range p.done.take() {
 		to.Push(c)
 	}
-	p.done = p.done[:0]
-	p.some.Store(false)
 }
 
 // close waits for what has begun.
