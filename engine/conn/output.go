@@ -35,7 +35,6 @@ type output struct {
 
 	mapped     bool  // some of pieces lie in the page cache
 	populating bool  // the operation under way makes them resident
-	resident   bool  // that has just ended
 	pinned     int64 // bytes of the page cache that the socket may keep; 0: it gets copies
 
 	slice slice
@@ -146,7 +145,6 @@ func (s *Set) populated(cn *Conn, res int32) {
 		s.dismiss(cn, "a response has waited, and the disk does not give its records as they were")
 		return
 	}
-	cn.out.resident = true
 	s.sendSoon(cn)
 }
 

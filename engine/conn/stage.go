@@ -6,7 +6,6 @@ import (
 	"millrace/engine/tlsbuf"
 	"millrace/internal/arena"
 	"millrace/internal/clock"
-	"millrace/internal/mutant"
 	"millrace/internal/tlsio/stage"
 	"millrace/netio"
 )
@@ -71,7 +70,7 @@ func (cn *Conn) Sealed() bool { return cn != nil && cn.tls != nil }
 func (s *Set) sendSealed(cn *Conn) {
 	switch out := &cn.out; {
 	case len(out.left) == 0 && !cn.tls.Unsent(), out.inLine:
-	case cn.tls.Resumes(), out.resident, !longer(out.left, sealAtOnce):
+	case cn.tls.Resumes(), cn.tls.Seen(), !longer(out.left, sealAtOnce):
 		s.seal(cn)
 	default:
 		out.inLine = true
@@ -102,16 +101,13 @@ func (s *Set) sealInTurn() {
 
 // seal starts a send, or what has to come before, and says of how many bytes.
 func (s *Set) seal(cn *Conn) int {
-	out, pieces := &cn.out, cn.out.left
-	if out.mapped && !cn.tls.Resumes() && !mutant.SealUnseen {
-		var bytes int
-		if pieces, bytes = tlsbuf.Next(pieces); !out.resident {
-			s.populate(cn, pieces)
+	if cn.out.mapped {
+		if front, bytes := cn.tls.Unseen(cn.out.left); front != nil {
+			s.populate(cn, front)
 			return bytes
 		}
 	}
-	out.resident = false
-	wire, err := cn.tls.Seal(pieces)
+	wire, err := cn.tls.Seal(cn.out.left)
 	switch {
 	case err != nil:
 		s.dismiss(cn, err.Error())

@@ -161,43 +161,33 @@ func (l *Link) send() {
 	if l.closed || l.fd < 0 || o.flying || len(o.vec) == 0 && !l.lineUp() {
 		return
 	}
-	switch rest := o.vec[o.at:]; {
-	case l.tls == nil:
-		o.flying = true
-		l.set.op(netio.Op{Kind: netio.OpSend, Fd: l.fd, Tag: l.tag(opSend), Vec: rest[:min(len(rest), netio.MaxVec)]})
-	case o.mapped && !l.tls.Resumes():
-		l.populate()
-	default:
-		l.sendSealed(rest)
+	if l.tls != nil {
+		l.sendSealed()
+		return
 	}
-}
-
-// populate comes before the next pieces are read, if the kernel may have taken their pages back.
-func (l *Link) populate() {
-	o := &l.out
-	front, _ := tlsbuf.Next(o.vec[o.at:])
 	o.flying = true
-	l.set.op(netio.Op{Kind: netio.OpPopulate, Fd: l.fd, Tag: l.tag(opPopulate), Vec: front})
+	vec := o.vec[o.at:min(o.at+netio.MaxVec, len(o.vec))]
+	l.set.op(netio.Op{Kind: netio.OpSend, Fd: l.fd, Tag: l.tag(opSend), Vec: vec})
 }
 
-func (l *Link) populated(res int32) {
-	switch o := &l.out; {
-	case res < 0:
-		l.Fail("a message has waited, and the disk does not give its records as they were")
-	case l.tls == nil:
-		l.send()
-	default:
-		front, _ := tlsbuf.Next(o.vec[o.at:])
-		l.sendSealed(front)
-	}
+// populate comes before the pieces are read, if the kernel may have taken their pages back.
+func (l *Link) populate(pieces []netio.Vec) {
+	l.out.flying = true
+	l.set.op(netio.Op{Kind: netio.OpPopulate, Fd: l.fd, Tag: l.tag(opPopulate), Vec: pieces})
 }
 
 // sendSealed leaves a link that has failed to the next turn: its handler may send, and this one's sends are over.
-func (l *Link) sendSealed(pieces []netio.Vec) {
+func (l *Link) sendSealed() {
 	o := &l.out
+	if o.mapped && o.err == nil {
+		if front, _ := l.tls.Unseen(o.vec[o.at:]); front != nil {
+			l.populate(front)
+			return
+		}
+	}
 	var wire []byte
 	if o.err == nil {
-		wire, o.err = l.tls.Seal(pieces)
+		wire, o.err = l.tls.Seal(o.vec[o.at:])
 	}
 	if o.flying = wire != nil; !o.flying {
 		l.hold()

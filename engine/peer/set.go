@@ -120,10 +120,12 @@ func (s *Set) Complete(d *netio.Completion) {
 	switch n := int(max(d.Res, 0)); {
 	case l.closed:
 		l.release()
+	case op == opPopulate && d.Res < 0:
+		l.Fail("a message has waited, and the disk does not give its records as they were")
 	case op == opPopulate:
-		l.populated(d.Res)
+		l.send()
 	case op == opSend && d.Res == -int32(syscall.ENODATA):
-		l.populate()
+		l.populate(l.out.vec[l.out.at:][:1])
 	case n == 0 && !again:
 		l.Close()
 	case op == opSend:

@@ -83,6 +83,7 @@ type Stream struct {
 
 	out       window
 	plain     int    // bytes that out stands for
+	seen      int    // so many pieces were given by Unseen
 	continued bool   // the pieces had more
 	queued    []byte // flights, alerts, answers to KeyUpdates
 }
@@ -154,20 +155,29 @@ func (s *Stream) Unsent() bool { return len(s.queued)+len(s.out.left) > 0 }
 // Resumes says that Seal has the rest of the last time, and encrypts nothing.
 func (s *Stream) Resumes() bool { return len(s.out.left) > 0 }
 
-// Next is the pieces that Seal could take something of.
-func Next(pieces []netio.Vec) (front []netio.Vec, bytes int) {
-	n := 0
-	for ; n < min(len(pieces), netio.MaxVec) && bytes < MaxSend; n++ {
-		bytes += int(pieces[n].Len)
+// Unseen comes before Seal if some of the pieces lie in the page cache. It gives those that need netio.OpPopulate
+// first, and how much Seal will take of them; nil if none do. The caller comes again as soon as that has succeeded.
+func (s *Stream) Unseen(pieces []netio.Vec) (front []netio.Vec, bytes int) {
+	if s.Resumes() || s.Seen() || len(pieces) == 0 || mutant.SealUnseen {
+		return nil, 0
 	}
-	return pieces[:n], min(bytes, MaxSend)
+	for ; s.seen < min(len(pieces), netio.MaxVec) && bytes < MaxSend; s.seen++ {
+		bytes += int(pieces[s.seen].Len)
+	}
+	return pieces[:s.seen], min(bytes, MaxSend)
 }
+
+// Seen says that the next Seal is for what Unseen gave, and must not wait.
+func (s *Stream) Seen() bool { return s.seen > 0 }
 
 // Seal is what to send next: the rest of the last time, or what is queued and a beginning of pieces. It is nil when
 // there is no memory. Pieces may be mapped pages that fault (debug.SetPanicOnFault): ErrFault ends the stream.
 func (s *Stream) Seal(pieces []netio.Vec) (wire []byte, err error) {
 	if s.Resumes() {
 		return s.out.left, nil
+	}
+	if s.Seen() {
+		pieces, s.seen = pieces[:min(s.seen, len(pieces))], 0
 	}
 	want := len(s.queued)
 	for i := 0; i < len(pieces) && want < MaxSend; i++ {
