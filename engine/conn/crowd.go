@@ -68,11 +68,9 @@ func (s *Set) givesWay(cn *Conn) bool {
 
 // giveWay has it queue when it has more.
 func (s *Set) giveWay(cn *Conn) {
-	if s.dropInput(cn); cn.tls != nil && cn.tls.Pending() { // that is not in the socket
+	if s.dropInput(cn); !s.awaitBytes(cn) {
 		s.queue(cn)
-		return
 	}
-	s.poll(cn)
 }
 
 // recall ends the receives of those who would give way.

@@ -229,6 +229,14 @@ func (s *Set) poll(cn *Conn) {
 	s.op(netio.Op{Kind: netio.OpPoll, Fd: cn.fd, Tag: cn.tag(TagRecv)})
 }
 
+// awaitBytes polls, unless the record layer may have some: those are not in the socket.
+func (s *Set) awaitBytes(cn *Conn) (polls bool) {
+	if polls = cn.tls == nil || !cn.tls.Pending(); polls {
+		s.poll(cn)
+	}
+	return polls
+}
+
 // makeRoom sees to a receive buffer with space behind wr.
 func (s *Set) makeRoom(cn *Conn) bool {
 	in := &cn.in

@@ -98,9 +98,7 @@ func (l *largeFrames) end(s *Set, cn *Conn) {
 // something to read: who sends nothing is not held up by us.
 func (s *Set) waitForLarge(cn *Conn) {
 	s.pause(cn, PauseLarge)
-	if cn.tls == nil || !cn.tls.Pending() { // else there is, and perhaps not in the socket
-		s.poll(cn)
-	}
+	s.awaitBytes(cn)
 }
 
 // largest is the size of the largest frame under way.
