@@ -104,8 +104,12 @@ func (w *batchScan) crc(pos, size int64) uint32 {
 	sum := uint32(0)
 	for end := pos + size; pos < end; {
 		b := w.upTo(pos, end)
+		if w.buf != nil {
+			sum = w.buf.CRC(sum, pos, b)
+		} else {
+			sum = bulk.CRC(sum, b)
+		}
 		pos += int64(len(b))
-		sum = bulk.CRC(sum, b)
 	}
 	return sum
 }

@@ -1,8 +1,6 @@
 package segment
 
 import (
-	"time"
-
 	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/segment/partdir"
@@ -102,8 +100,8 @@ func (rd *reader) fillWindow(f fill) {
 	ahead := alone && (f.seg.finished() || off+n+aheadWindows*rd.window <= f.seg.size)
 	rd.job(jobFill, f, func() any {
 		drop() // on this thread, which then finds those pages first
-		mem, cost, err := p.Fill(off, n, ahead)
-		return filledWindow{p, mem, cost, err, spent, alone}
+		w, err := p.Fill(off, n, ahead)
+		return filledWindow{w, p, err, spent, alone}
 	})
 }
 
@@ -124,9 +122,8 @@ func (rd *reader) recycle() (spent fill, drop func()) {
 
 // filledWindow is what that job answers.
 type filledWindow struct {
+	vfs.Window
 	pages *filePages
-	mem   []byte
-	cost  time.Duration
 	err   error
 	spent fill // whose pages it took
 	alone bool // nobody wrote: it would have taken some if new ones were dear
@@ -145,10 +142,10 @@ func (rd *reader) windowFilled(f fill, w filledWindow) {
 		rd.readDirect(f.seg, f.buf)
 	default:
 		if w.alone {
-			rd.price.Filled(w.cost, int64(len(w.mem)))
+			rd.price.Filled(w.Cost, int64(len(w.Mem)))
 		}
-		rd.stats.ColdBytes += uint64(len(w.mem))
-		f.buf.Mapped(rd.pool.Borrow(w.mem, w.pages.done), rd.now)
+		rd.stats.ColdBytes += uint64(len(w.Mem))
+		f.buf.Mapped(rd.pool.Borrow(w.Mem, w.pages.done), w.Sums, rd.now)
 		rd.wake(f.seg, f.buf, protocol.None)
 	}
 }

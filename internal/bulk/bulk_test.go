@@ -39,6 +39,26 @@ func TestAsTheStandardLibrary(t *testing.T) {
 	}
 }
 
+func TestSums(t *testing.T) {
+	r := rand.New(rand.NewPCG(3, 4))
+	all := noise(9*sumBlock + 77)
+	near := func() int { return min(max(r.IntN(11)*sumBlock+r.IntN(5)-2+r.IntN(2)*r.IntN(sumBlock), 0), len(all)) }
+	for _, s := range []Sums{SumsOf(all), SumsOf(all[:3*sumBlock+1]), nil} {
+		for range 5000 {
+			a, b, sum := near(), near(), r.Uint32()
+			from, to := min(a, b), max(a, b)
+			if got, want := s.CRC(sum, all[from:to], from), crc32.Update(sum, castagnoli, all[from:to]); got != want {
+				t.Fatalf("[%d, %d) by %d sums: %08x, not %08x", from, to, len(s), got, want)
+			}
+		}
+	}
+	s, want := SumsOf(all), CRC(0, all[1:])
+	clear(all[sumBlock : 9*sumBlock])
+	if s.CRC(0, all[1:], 1) != want {
+		t.Error("whole blocks were read again")
+	}
+}
+
 // Readers sum mapped files: nothing behind the end may be touched, and a page that fails must be theirs to recover from.
 func TestFaults(t *testing.T) {
 	const size = 64 << 10

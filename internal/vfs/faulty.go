@@ -328,10 +328,10 @@ type faultyPages struct {
 	name string
 }
 
-func (p *faultyPages) Fill(off, n int64, ahead bool) (mem []byte, cost time.Duration, err error) {
+func (p *faultyPages) Fill(off, n int64, ahead bool) (w Window, err error) {
 	err = p.f.do(CallRead, "read", p.name, func() (err error) {
-		mem, cost, err = p.Pages.Fill(off, n, ahead)
+		w, err = p.Pages.Fill(off, n, ahead)
 		return err
 	})
-	return mem, cost, err
+	return w, err
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 	"unsafe"
+
+	"millrace/internal/bulk"
 )
 
 // memPages is the page cache of Mem. As a kernel that is short of memory does, it takes windows back
@@ -58,22 +60,22 @@ func (m *Mem) HasPages(name string) bool {
 }
 
 // Fill reads.
-func (p *memPages) Fill(off, n int64, _ bool) ([]byte, time.Duration, error) {
+func (p *memPages) Fill(off, n int64, _ bool) (Window, error) {
 	p.m.mu.Lock()
 	defer p.m.mu.Unlock()
 	if err := p.m.call("read", p.name); err != nil {
-		return nil, 0, err
+		return Window{}, err
 	}
 	if p.n == nil {
 		if p.n = p.m.find(p.name); p.n == nil || p.n.dir {
 			p.n = nil
-			return nil, 0, p.m.absent(p.name)
+			return Window{}, p.m.absent(p.name)
 		}
 		p.changes = p.n.changes
 		p.m.mapped = append(p.m.mapped, p)
 	}
 	if p.m.pages == NoPages || p.touched() || off+n > p.n.size {
-		return nil, 0, ErrNoPages
+		return Window{}, ErrNoPages
 	}
 	w := p.window(off, n)
 	p.n.read(w.mem, off)
@@ -82,7 +84,7 @@ func (p *memPages) Fill(off, n int64, _ bool) ([]byte, time.Duration, error) {
 	if p.m.pages == DearPages {
 		cost += 20 * time.Millisecond
 	}
-	return w.mem, cost, nil
+	return Window{w.mem, bulk.SumsOf(w.mem), cost}, nil
 }
 
 func (p *memPages) touched() bool { return p.still && p.n.changes != p.changes }

@@ -121,51 +121,51 @@ func (p *osPages) mapFile(fd int) error {
 }
 
 // Fill reads and maps.
-func (p *osPages) Fill(off, n int64, ahead bool) ([]byte, time.Duration, error) {
+func (p *osPages) Fill(off, n int64, ahead bool) (Window, error) {
 	if err := p.open(); err != nil {
-		return nil, 0, err
+		return Window{}, err
 	}
 	if off%PageWindow != 0 || n > PageWindow || off+n > p.size {
-		return nil, 0, ErrNoPages
+		return Window{}, ErrNoPages
 	}
 	w := p.windowAt(off)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	cost, err := p.load(off, n, ahead)
-	if err != nil {
-		return nil, cost, err
-	}
-	return p.mem[off : off+n : off+n], cost, nil
+	return p.load(off, n, ahead)
 }
 
 // load brings a window in, whose lock is held. Each time after the first it must have the same bytes: others may still
 // have to send what they checked then.
-func (p *osPages) load(off, n int64, ahead bool) (cost time.Duration, err error) {
-	w, mem := p.windowAt(off), p.mem[off:off+n]
+func (p *osPages) load(off, n int64, ahead bool) (Window, error) {
+	w, mem := p.windowAt(off), p.mem[off:off+n:off+n]
 	size, written := p.stat()
 	if off+n > size { // touching what is behind the end is a fault
-		return 0, ErrNoPages
+		return Window{}, ErrNoPages
 	}
 	w.version.Store(0) // before its pages are mapped
-	cost, err = p.populate(mem, off, ahead)
+	cost, err := p.populate(mem, off, ahead)
+	var sums bulk.Sums
 	var sum uint32
 	if err == nil {
-		err = guarded(func() { sum = bulk.CRC(0, mem) })
+		err = guarded(func() {
+			sums = bulk.SumsOf(mem)
+			sum = sums.CRC(0, mem, 0)
+		})
 	}
 	switch {
 	case errors.Is(err, unix.EINVAL): // older than Linux 5.14
-		return cost, ErrNoPages
+		return Window{}, ErrNoPages
 	case err != nil: // EFAULT: the disk failed
-		return cost, pathError("read", p.name, err)
+		return Window{}, pathError("read", p.name, err)
 	case w.loads > 0 && (sum != w.sum || n != w.size.Load()):
-		return cost, ErrNoPages
+		return Window{}, ErrNoPages
 	}
 	w.loads, w.sum = w.loads+1, sum
 	w.size.Store(n)
 	w.written.Store(written)
 	w.looked.Store(int64(clock.Mono()))
 	w.version.Store(w.loads)
-	return cost, nil
+	return Window{mem, sums, cost}, nil
 }
 
 // populate reads and maps memory, and says how much processor time that took.

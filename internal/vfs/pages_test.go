@@ -6,12 +6,15 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/internal/bulk"
 )
 
 // contentOf is what a test's file has.
@@ -23,16 +26,25 @@ func contentOf(n int) []byte {
 	return b
 }
 
+// fill is the memory of a window.
+func fill(t *testing.T, p Pages, off, n int64, ahead bool) []byte {
+	t.Helper()
+	w, err := p.Fill(off, n, ahead)
+	must(t, err)
+	if !slices.Equal(w.Sums, bulk.SumsOf(w.Mem)) {
+		t.Fatal("sums of other bytes")
+	}
+	return w.Mem
+}
+
 func TestPages(t *testing.T) {
 	forEach(t, func(t *testing.T, f FS, dir string) {
 		name := filepath.Join(dir, "a")
 		data := contentOf(PageWindow + 70_000)
 		must(t, f.WriteFile(name, data))
 		p := f.Pages(name, int64(len(data)), true)
-		a, _, err := p.Fill(0, PageWindow, true)
-		must(t, err)
-		b, _, err := p.Fill(PageWindow, 70_000, false)
-		must(t, err)
+		a := fill(t, p, 0, PageWindow, true)
+		b := fill(t, p, PageWindow, 70_000, false)
 		if !bytes.Equal(a, data[:PageWindow]) || !bytes.Equal(b, data[PageWindow:]) {
 			t.Fatal("other bytes than the file has")
 		}
@@ -45,7 +57,7 @@ func TestPages(t *testing.T) {
 		if here == 0 {
 			t.Fatal("what was filled is never there")
 		}
-		if _, _, err := p.Fill(PageWindow, 70_001, true); !errors.Is(err, ErrNoPages) {
+		if _, err := p.Fill(PageWindow, 70_001, true); !errors.Is(err, ErrNoPages) {
 			t.Fatalf("behind the end: %v", err)
 		}
 		p.Cold(a)
@@ -62,7 +74,7 @@ func TestPages(t *testing.T) {
 			t.Fatal("pages after their end")
 		}
 
-		if _, _, err := f.Pages(filepath.Join(dir, "none"), 5, true).Fill(0, 5, true); !errors.Is(err, syscall.ENOENT) {
+		if _, err := f.Pages(filepath.Join(dir, "none"), 5, true).Fill(0, 5, true); !errors.Is(err, syscall.ENOENT) {
 			t.Fatalf("of no file: %v", err)
 		}
 	})
@@ -82,7 +94,7 @@ func TestWindowsLeaveNothingToRead(t *testing.T) {
 		must(t, unix.Fdatasync(p.fd))
 		must(t, unix.Fadvise(p.fd, 0, 0, unix.FADV_DONTNEED))
 		for off := int64(0); off < 3*PageWindow; off += PageWindow {
-			_, _, err := p.Fill(off, PageWindow, ahead)
+			_, err := p.Fill(off, PageWindow, ahead)
 			must(t, err)
 			var filled, sent unix.Rusage
 			must(t, unix.Getrusage(unix.RUSAGE_THREAD, &filled))
@@ -102,8 +114,7 @@ func TestPagesOfAChangedFile(t *testing.T) {
 		name := filepath.Join(dir, "a")
 		must(t, f.WriteFile(name, contentOf(100_000)))
 		p := f.Pages(name, 100_000, true)
-		mem, _, err := p.Fill(0, 100_000, true)
-		must(t, err)
+		mem := fill(t, p, 0, 100_000, true)
 		file, err := f.Open(name, ReadWrite, false)
 		must(t, err)
 		_, err = file.WriteAt([]byte("other"), 5000)
@@ -122,8 +133,7 @@ func TestPagesThatCameBack(t *testing.T) {
 	f, name := OS(), filepath.Join(t.TempDir(), "a")
 	must(t, f.WriteFile(name, contentOf(PageWindow)))
 	p := f.Pages(name, PageWindow, true)
-	mem, _, err := p.Fill(0, PageWindow, true)
-	must(t, err)
+	mem := fill(t, p, 0, PageWindow, true)
 	if !p.Here(mem) {
 		t.Fatal("not there at once")
 	}
@@ -154,8 +164,7 @@ func TestWindowComesBackAsItWas(t *testing.T) {
 	defer file.Close()
 	p := OS().Pages(name, int64(len(data)), false) // its time of change tells nothing, as when the disk errs
 	defer p.Close()
-	mem, _, err := p.Fill(PageWindow, 70_000, true)
-	must(t, err)
+	mem := fill(t, p, PageWindow, 70_000, true)
 	at, m := uintptr(unsafe.Pointer(&mem[60_000])), Mapped{}
 	for _, flip := range []byte{0, 1, 0} {
 		must(t, unix.Madvise(mem[:pageSize], unix.MADV_DONTNEED))
@@ -168,7 +177,7 @@ func TestWindowComesBackAsItWas(t *testing.T) {
 		if err := m.Populate(at); (err == nil) != same || m.Resident(at) != same || p.Here(mem) != same {
 			t.Fatalf("flip %d: %v, resident %t", flip, err, m.Resident(at))
 		}
-		if _, _, err := p.Fill(PageWindow, 70_000, true); (err == nil) != same || m.Resident(at) != same {
+		if _, err := p.Fill(PageWindow, 70_000, true); (err == nil) != same || m.Resident(at) != same {
 			t.Fatalf("flip %d: a fill says %v, resident %t", flip, err, m.Resident(at))
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"millrace/internal/bulk"
 )
 
 // ErrLocked says that somebody else holds the lock.
@@ -145,10 +147,9 @@ type FS interface {
 // Pages are a file's bytes in memory that is the kernel's: it may take them back at any moment, and
 // then touching them waits for the disk, or faults. For bytes that are not written any more.
 type Pages interface {
-	// Fill has [off, off+n) read, where it is not in memory, and says where it lies and how much
-	// processor time that took. It waits for the disk. A page of the result is the same until
-	// Here says otherwise. ahead: the kernel may read what follows, too. ErrNoPages: this is not to be had.
-	Fill(off, n int64, ahead bool) (mem []byte, cost time.Duration, err error)
+	// Fill has [off, off+n) read, where it is not in memory. It waits for the disk. A page of the result is the same
+	// until Here says otherwise. ahead: the kernel may read what follows, too. ErrNoPages: this is not to be had.
+	Fill(off, n int64, ahead bool) (Window, error)
 	// Here says whether memory that Fill gave was never taken back since, and nobody has written to
 	// a file that is still: what was found in it then holds. It does not wait.
 	Here(mem []byte) bool
@@ -157,6 +158,13 @@ type Pages interface {
 	// Drop gives such memory to the kernel now, as far as no socket has it. Nobody touches it before another Fill.
 	Drop(mem []byte)
 	Close() error // nobody touches the memory any more
+}
+
+// Window is what Fill gives.
+type Window struct {
+	Mem  []byte
+	Sums bulk.Sums     // of Mem, as it was then
+	Cost time.Duration // the processor time that it took to bring it in
 }
 
 // PageWindow is how much of a real file Fill is asked for, from a multiple of it on: one huge page.

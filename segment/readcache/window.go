@@ -1,7 +1,10 @@
 package readcache
 
 import (
+	"time"
+
 	"millrace/internal/arena"
+	"millrace/internal/bulk"
 	"millrace/internal/clock"
 	"millrace/internal/list"
 	"millrace/internal/vfs"
@@ -15,6 +18,9 @@ type window struct {
 	looks  int           // since it was pinned
 	lost   int           // times in a row that it was taken back
 	passed bool          // a reader has come to its end
+
+	sums   bulk.Sums // spare its first reader to read it once more
+	summed clock.Instant
 }
 
 // windows are those of a core.
@@ -54,7 +60,7 @@ func (b *Buf) Passed(pos int64) (mem []byte, first bool) {
 	if !b.is || b.filling || b.passed || pos < b.end {
 		return nil, false
 	}
-	b.passed = true
+	b.passed, b.sums = true, nil
 	return b.mem.Mem, true
 }
 
@@ -71,9 +77,27 @@ func (f *File) Retire(pos int64) (b *Buf, mem []byte) {
 // Lost is how often in a row the kernel took the window back.
 func (b *Buf) Lost() int { return b.lost }
 
-// Mapped takes the memory of a window that was filled.
-func (b *Buf) Mapped(mem *arena.Buf, now clock.Instant) {
-	b.mem, b.have, b.filling, b.looked = mem, b.end, false, now
+// Mapped takes the memory of a window that was filled, and the sums that were taken of it then.
+func (b *Buf) Mapped(mem *arena.Buf, sums bulk.Sums, now clock.Instant) {
+	b.mem, b.sums, b.summed = mem, sums, now
+	b.show(now)
+}
+
+// sumsLast is how long a window's sums stand for its bytes, which is long enough for the reader that it was filled for.
+// No look finds out that a stranger wrote to a file that is still written to.
+const sumsLast = 2 * time.Second
+
+// show ends what Hide began.
+func (b *Buf) show(now clock.Instant) {
+	b.have, b.filling, b.looked = b.end, false, now
+	if now > b.summed.Add(sumsLast) {
+		b.sums = nil
+	}
+}
+
+// CRC carries a CRC-32C on over some of its bytes, which lie at pos.
+func (b *Buf) CRC(sum uint32, pos int64, part []byte) uint32 {
+	return b.sums.CRC(sum, part, int(pos-b.pos))
 }
 
 // A look at a pinned window lasts so many times longer, and twice that after each further one: however long a reading
@@ -100,7 +124,7 @@ func (b *Buf) Hide(now clock.Instant) (mem []byte, hidden bool) {
 func (c *Cache) Looked(b *Buf, here bool, now clock.Instant) {
 	if here {
 		b.lost = 0
-		b.Mapped(b.mem, now)
+		b.show(now)
 		return
 	}
 	c.pool.Release(b.mem)

@@ -1,10 +1,12 @@
 package readcache
 
 import (
+	"bytes"
 	"testing"
 	"time"
 
 	"millrace/internal/arena"
+	"millrace/internal/bulk"
 	"millrace/internal/clock"
 )
 
@@ -18,7 +20,7 @@ func TestWindow(t *testing.T) {
 	fill := func(b *Buf) {
 		_, n := b.Window()
 		lent++
-		b.Mapped(pool.Borrow(make([]byte, n), back), now)
+		b.Mapped(pool.Borrow(make([]byte, n), back), nil, now)
 	}
 	b := c.AddWindow(&f, 64<<10, Want{Pos: 70_000, Limit: 100_000})
 	if off, n := b.Window(); off != 64<<10 || n != 100_000-64<<10 || f.At(70_000) != b || b.Has(70_001) {
@@ -78,7 +80,7 @@ func TestWindowsThatWaited(t *testing.T) {
 	pool := arena.New(8 << 20)
 	c, now := New(pool, nil), clock.Instant(1e9)
 	b := c.AddWindow(new(File), 4096, Want{Limit: 4096})
-	b.Mapped(pool.Borrow(make([]byte, 4096), func() {}), now)
+	b.Mapped(pool.Borrow(make([]byte, 4096), func() {}), nil, now)
 	looks := func() (n int) {
 		for ; n < 20; n++ {
 			now = now.Add(time.Second)
@@ -98,5 +100,26 @@ func TestWindowsThatWaited(t *testing.T) {
 			t.Errorf("pinned: %d looks", n)
 		}
 		Unpin([]*Buf{b})
+	}
+}
+
+// The sums of a fill stand for a window's bytes for a while, and until a reader has left it.
+func TestSumsOfWindows(t *testing.T) {
+	const size = 4 * 4096
+	for name, over := range map[string]func(*Cache, *Buf, clock.Instant){
+		"passed": func(_ *Cache, b *Buf, _ clock.Instant) { b.Passed(2 * size) },
+		"old":    func(c *Cache, b *Buf, now clock.Instant) { c.Looked(b, true, now.Add(sumsLast+1)) },
+	} {
+		pool, mem := arena.New(8<<20), bytes.Repeat([]byte{1, 2, 3}, size)[:size]
+		c, now, was := New(pool, nil), clock.Instant(1e9), bulk.CRC(0, mem[10:])
+		b := c.AddWindow(new(File), size, Want{Pos: size, Limit: 2 * size})
+		b.Mapped(pool.Borrow(mem, func() {}), bulk.SumsOf(mem), now)
+		mem[size/2]++
+		if c.Looked(b, true, now.Add(sumsLast)); b.CRC(0, size+10, mem[10:]) != was {
+			t.Errorf("%s: the bytes were read again at once", name)
+		}
+		if over(&c, b, now); b.CRC(0, size+10, mem[10:]) != bulk.CRC(0, mem[10:]) {
+			t.Errorf("%s: the sums are still believed", name)
+		}
 	}
 }

@@ -122,7 +122,7 @@ func TestReadFilesWait(t *testing.T) {
 				must(t, vfs.Resize(mem, name, vfs.Create, size))
 			}
 			pages := mem.Pages(name, size, true)
-			_, _, err := pages.Fill(0, 1, false)
+			_, err := pages.Fill(0, 1, false)
 			must(t, err)
 			var q Queue
 			q.Add("/d", "/other")
