@@ -28,6 +28,9 @@ func (e *epoll) start(op *Op) {
 		if e.populator.start(e.o.Mapped, op, &e.waker) {
 			e.finish(op.Tag, 0)
 		}
+	case OpQueued:
+		e.calls++
+		e.finish(op.Tag, queued(op.Fd))
 	case OpRead, OpWrite, OpSync:
 		e.startFile(op)
 	case OpClose:

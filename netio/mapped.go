@@ -12,8 +12,8 @@ import (
 // last: it would read what is gone by then from the disk, on this thread, and nobody would check it (I6).
 
 const (
-	// mappedLeast is from where on sendfile is cheaper than a copy.
-	mappedLeast = 32 << 10
+	// MappedLeast is from how many bytes on a piece goes by sendfile, which is cheaper than a copy then.
+	MappedLeast = 32 << 10
 	// mappedRun is about how many bytes are looked at for one copy, of which the socket may take few.
 	mappedRun = 256 << 10
 )
@@ -38,7 +38,7 @@ func (o *Options) hasMapped(vec []iovec) bool {
 }
 
 // byFile says whether a piece that is a file's goes by sendfile.
-func byFile(p iovec, f Flags) bool { return p.len >= mappedLeast && f&CopyMapped == 0 }
+func byFile(p iovec, f Flags) bool { return p.len >= MappedLeast && f&CopyMapped == 0 }
 
 // toCopy is how many pieces from the first on are sent together, as memory.
 func (o *Options) toCopy(vec []iovec, f Flags) int {
@@ -101,6 +101,15 @@ func sendfile(fd, file int32, off int64, n int) (int, unix.Errno) {
 		return 0, unix.EFAULT
 	}
 	return int(r), errno
+}
+
+// queued does OpQueued. SIOCOUTQ would go on counting what a reset has thrown away.
+func queued(fd int32) int32 {
+	var info [unix.SK_MEMINFO_VARS]uint32
+	size := uint32(unsafe.Sizeof(info))
+	_, _, errno := unix.RawSyscall6(unix.SYS_GETSOCKOPT, uintptr(fd), unix.SOL_SOCKET, unix.SO_MEMINFO,
+		uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
+	return result(uintptr(info[unix.SK_MEMINFO_WMEM_QUEUED]), 0, errno)
 }
 
 // sendFlags are those of a send that does not wait. more: something follows at once.

@@ -140,7 +140,7 @@ func TestSendMapped(t *testing.T) {
 func TestSendStopsAtAbsentPages(t *testing.T) {
 	m := newMappedFile(t)
 	onEngines(t, Options{Mapped: m}, func(t *testing.T, h *harness) {
-		for _, size := range []int{100, mappedLeast} {
+		for _, size := range []int{100, MappedLeast} {
 			from, _ := sender(t, h)
 			m.resident.Store(1000)
 			absent := vecOf(m.mem[1000:][:size])
@@ -222,5 +222,32 @@ func TestShortSendGoesFirst(t *testing.T) {
 		}
 		h.want(ops[0].Tag, 8)
 		h.wait(ops[1].Tag)
+	})
+}
+
+// A socket keeps what its peer has no room for, until that has read it or is gone.
+func TestQueued(t *testing.T) {
+	onEngines(t, Options{}, func(t *testing.T, h *harness) {
+		m := h.mem(32 << 20)
+		for name, end := range map[string]func(to int32, sent int32){
+			"read":  func(to, sent int32) { h.do(Op{Kind: OpRecv, Flags: WaitAll, Fd: to, Mem: m[:sent]}) },
+			"reset": func(to, _ int32) { h.do(Op{Kind: OpShutdown, Flags: Abort, Fd: to}) },
+		} {
+			from, to := sender(t, h)
+			left := func() int32 { return h.do(Op{Kind: OpQueued, Fd: *from}).Res }
+			if n := left(); n != 0 {
+				t.Fatalf("%s: %d at first", name, n)
+			}
+			sent := h.do(Op{Kind: OpSend, Fd: *from, Mem: m}).Res
+			if n := left(); n <= 0 {
+				t.Fatalf("%s: %d of %d bytes", name, n, sent)
+			}
+			end(*to, sent)
+			for until := time.Now().Add(10 * time.Second); left() != 0; {
+				if time.Now().After(until) {
+					t.Fatalf("%s: %d bytes stay", name, left())
+				}
+			}
+		}
 	})
 }

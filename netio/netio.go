@@ -45,6 +45,9 @@ const (
 	// OpPopulate has those pieces of Vec made resident that are Mapped. Res = 0, or -EIO: the file does not give
 	// what they had. It cannot be cancelled.
 	OpPopulate
+	// OpQueued asks how much a socket keeps that its peer has yet to acknowledge. Res = bytes, with the kernel's
+	// overhead; 0 also after a reset.
+	OpQueued
 
 	// OpRead reads a file at Off into Mem. Res = bytes, may be short.
 	OpRead

@@ -29,6 +29,10 @@ func (u *uring) stage(op *Op) bool {
 			u.finish(op.Tag, 0)
 		}
 		return true
+	case OpQueued:
+		u.work.calls++
+		u.finish(op.Tag, queued(op.Fd))
+		return true
 	case OpCancel:
 		if u.cancelWaiting(op) {
 			return true

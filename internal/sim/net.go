@@ -284,6 +284,12 @@ func (n *Net) start(f *flight) {
 	case netio.OpPopulate:
 		invariant.Check(s.send == nil)
 		w.After(w.around(w.Pace.Disk), func() { f.end(n.populate(s, op)) })
+	case netio.OpQueued:
+		left := 0
+		if s.conn != nil && !s.conn.over {
+			left = pipeSize - s.room
+		}
+		w.After(w.around(w.Pace.Turn), func() { f.end(int32(left)) })
 	case netio.OpShutdown:
 		w.After(w.around(w.Pace.Turn), func() {
 			n.shutdown(s)
