@@ -198,6 +198,8 @@ func (c *Core) complete(d *netio.Completion) {
 	case conn.TagSend:
 		c.net.Sent(d)
 		c.endFetches()
+	case conn.TagQueued:
+		c.net.Queued(d)
 	case tagShard:
 		c.shard.IODone(d.Tag.Slot(), d.Res)
 	case tagPeer:

@@ -175,6 +175,8 @@ func (r *rig) do(core int, op *netio.Op) {
 			return
 		}
 		r.file(core, op)
+	case netio.OpQueued:
+		r.complete(core, op.Tag, 0)
 	case netio.OpShutdown:
 		e := r.ends[op.Fd]
 		e.shut = true

@@ -182,12 +182,11 @@ func (s *Set) cut(cn *Conn) {
 
 // reap frees a closing connection once the kernel holds nothing of it (I4).
 func (s *Set) reap(cn *Conn) {
-	if cn.phase != phaseClosing || cn.in.op != opNone || cn.out.busy() {
+	if cn.phase != phaseClosing || cn.in.op != opNone || cn.out.busy() || cn.out.pins.until != 0 {
 		return
 	}
 	cn.due.head = cn.due.tail
 	s.giveBack(cn)
-	s.unpin(cn)
 	s.unqueue(cn)
 	s.dropInput(cn)
 	if cn.tls != nil {
@@ -196,13 +195,23 @@ func (s *Set) reap(cn *Conn) {
 	}
 	clear(cn.out.pieces)
 	cn.out.pieces = cn.out.pieces[:0]
-	s.close(cn.fd)
 	s.muted.Remove(&cn.throttle.slot)
-	cn.phase = phaseFree
 	if cn.Left != nil {
 		s.released = append(s.released, cn.Left)
 		cn.Left = nil
 	}
+	if cn.out.pins.bytes > 0 {
+		s.linger(cn)
+		return
+	}
+	s.release(cn)
+}
+
+// release closes the socket, and frees its slot.
+func (s *Set) release(cn *Conn) {
+	s.unpin(cn, cn.out.pins.bytes)
+	s.close(cn.fd)
+	cn.phase = phaseFree
 	s.live--
 	s.free = append(s.free, cn.slot)
 	listener := cn.session.Listener

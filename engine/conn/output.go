@@ -33,9 +33,9 @@ type output struct {
 	held    bool        // it waits for a timer: there was no memory to encrypt into, or no room in the socket
 	refused bool        // the last send took nothing
 
-	mapped     bool  // some of pieces lie in the page cache
-	populating bool  // the operation under way makes them resident
-	pinned     int64 // bytes of the page cache that the socket may keep; 0: it gets copies
+	mapped     bool // some of pieces lie in the page cache
+	populating bool // the operation under way makes them resident
+	pins       pins
 
 	slice slice
 	cut   cut
@@ -85,8 +85,11 @@ func (s *Set) send(cn *Conn) {
 		return
 	}
 	if len(out.left) == 0 {
+		earlier := out.pins.bytes
 		s.lineUp(cn)
-		out.left = out.pieces
+		if out.left = out.pieces; len(out.left) > 0 {
+			s.askQueued(cn, earlier)
+		}
 	}
 	if cn.tls != nil {
 		s.sendSealed(cn)
@@ -116,7 +119,7 @@ func (s *Set) sendUpTo(cn *Conn, limit uint64) (bytes uint64) {
 	if out.copies < copiesMost && cn.due.held == cn.due.head { // so that those before come free
 		op.Flags = netio.ZeroCopy
 	}
-	if out.mapped && out.pinned == 0 {
+	if out.pins.refused {
 		op.Flags = netio.CopyMapped
 	}
 	out.sending, out.slice.received = true, s.core.Stats.Copied.Received
@@ -151,7 +154,7 @@ func (s *Set) populated(cn *Conn, res int32) {
 // lineUp turns ready responses into pieces.
 func (s *Set) lineUp(cn *Conn) {
 	out, due := &cn.out, &cn.due
-	out.pieces, out.mapped = out.pieces[:0], false
+	out.pieces, out.mapped, out.pins.refused = out.pieces[:0], false, false
 	for out.queued = due.head; out.queued != due.tail; out.queued++ {
 		r := due.at(out.queued)
 		switch {

@@ -20,6 +20,7 @@ const (
 	TagAccept uint8 = 1 + iota
 	TagRecv
 	TagSend
+	TagQueued
 	tagConn // close, shutdown, cancel: nobody waits for it
 	TagOther
 )

@@ -44,10 +44,13 @@ type timer struct {
 type sock struct {
 	recv, send *netio.Op
 	populate   *netio.Op
+	asking     *netio.Op
+	queued     int32 // what that is told
 	lent       []lent
 	in, out    []byte // sent and received by the client
 	ended      bool   // the client sends no more
 	closed     bool   // by the set
+	reset      bool
 }
 
 // lent is memory that the kernel has beyond the result of a send.
@@ -165,15 +168,17 @@ func (w *world) submit(op *netio.Op) {
 		}
 	case netio.OpPopulate:
 		k.populate = op
+	case netio.OpQueued:
+		k.asking = op
 	case netio.OpCancel:
 		if k.recv != nil {
 			w.received(k, -int(syscall.ECANCELED))
 		}
 	case netio.OpShutdown:
-		k.ended = true
+		k.ended, k.reset = true, op.Flags&netio.Abort != 0
 		k.in = nil
 	case netio.OpClose:
-		if k.recv != nil || k.send != nil || k.populate != nil || k.lent != nil {
+		if k.recv != nil || k.send != nil || k.populate != nil || k.asking != nil || k.lent != nil {
 			w.t.Fatal("closed while the kernel holds something (I4)")
 		}
 		k.closed = true
@@ -213,6 +218,10 @@ func (w *world) free(k *sock) (busy bool) {
 
 func (w *world) move(k *sock, most int) (busy bool) {
 	busy = w.free(k)
+	if op := k.asking; op != nil {
+		k.asking, busy = nil, true
+		w.s.Queued(&netio.Completion{Tag: op.Tag, Res: k.queued})
+	}
 	if op := k.recv; op != nil && (len(k.in) > 0 || k.ended) {
 		n := 1
 		if op.Kind == netio.OpRecv {

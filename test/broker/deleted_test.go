@@ -72,24 +72,32 @@ func withOldSegment(t *testing.T, io string, batches, size int, args ...string) 
 
 // slowReader asks for one batch of "old", and returns when the answer has begun. finish takes the rest.
 func slowReader(t *testing.T, raw net.Conn, offset int64) (finish func() error) {
-	req := fetchAll("old")
-	req.MaxBytes, req.Topics[0].Partitions[0].FetchOffset = 1, offset
 	in := bufio.NewReader(raw)
 	conn := wire.Over(buffered{raw, in}, time.Minute)
-	must(t, conn.Send(req))
+	must(t, conn.Send(fetchOne(offset)))
 	_, err := in.Peek(1)
 	must(t, err)
-	return func() error {
-		resp, err := conn.Take()
-		if err != nil {
-			return err
-		}
-		v, _, err := batch.Next(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches)
-		if err != nil || v.BaseOffset() != offset || !v.CheckCRC() {
-			t.Errorf("the batch at offset %d is damaged: %v", offset, err)
-		}
-		return nil
+	return func() error { return takeOne(t, conn, offset) }
+}
+
+// fetchOne asks for one batch of "old".
+func fetchOne(offset int64) *kmsg.FetchRequest {
+	req := fetchAll("old")
+	req.MaxBytes, req.Topics[0].Partitions[0].FetchOffset = 1, offset
+	return req
+}
+
+// takeOne checks the answer to that, unless the connection fails.
+func takeOne(t *testing.T, conn *wire.Conn, offset int64) error {
+	resp, err := conn.Take()
+	if err != nil {
+		return err
 	}
+	v, _, err := batch.Next(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches)
+	if err != nil || v.BaseOffset() != offset || !v.CheckCRC() {
+		t.Errorf("the batch at offset %d is damaged: %v", offset, err)
+	}
+	return nil
 }
 
 // buffered is a connection whose first bytes can be looked at.
