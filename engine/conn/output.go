@@ -119,7 +119,7 @@ func (s *Set) sendUpTo(cn *Conn, limit uint64) (bytes uint64) {
 	if out.copies < copiesMost && cn.due.held == cn.due.head { // so that those before come free
 		op.Flags = netio.ZeroCopy
 	}
-	if out.pins.refused {
+	if out.pins.beyond {
 		op.Flags = netio.CopyMapped
 	}
 	out.sending, out.slice.received = true, s.core.Stats.Copied.Received
@@ -154,7 +154,7 @@ func (s *Set) populated(cn *Conn, res int32) {
 // lineUp turns ready responses into pieces.
 func (s *Set) lineUp(cn *Conn) {
 	out, due := &cn.out, &cn.due
-	out.pieces, out.mapped, out.pins.refused = out.pieces[:0], false, false
+	out.pieces, out.mapped, out.pins.beyond = out.pieces[:0], false, false
 	for out.queued = due.head; out.queued != due.tail; out.queued++ {
 		r := due.at(out.queued)
 		switch {

@@ -23,20 +23,20 @@ const (
 
 // pins are the bytes of the page cache that a socket may keep.
 type pins struct {
-	bytes   int64
-	asked   int64         // those of them that the netio.OpQueued under way tells about; 0: there is none
-	refused bool          // what is lined up now goes as copies
-	until   clock.Instant // not 0: the connection has ended, but for these
+	bytes  int64
+	asked  int64         // those of them that the netio.OpQueued under way tells about; 0: there is none
+	beyond bool          // what is lined up now would exceed the share, and goes as copies
+	until  clock.Instant // not 0: the connection has ended, but for these
 }
 
 // pin comes before a Fetch's response is sent.
 func (s *Set) pin(cn *Conn, r *response) {
 	p := &cn.out.pins
-	if r.windows == 0 || cn.tls != nil || p.refused {
+	if r.windows == 0 || cn.tls != nil || p.beyond {
 		return
 	}
 	bytes := int64(min(r.windows, r.windows*socketHolds/r.size+1)) * vfs.PageWindow
-	if p.refused = s.pinned+bytes > s.core.Pool.Budget()/pinnedShare; !p.refused {
+	if p.beyond = s.pinned+bytes > s.core.Pool.Budget()/pinnedShare; !p.beyond {
 		p.bytes, s.pinned = p.bytes+bytes, s.pinned+bytes
 	}
 }

@@ -19,7 +19,7 @@ type window struct {
 	lost   int           // times in a row that it was taken back
 	passed bool          // a reader has come to its end
 
-	sums   bulk.Sums // spare its first reader to read it once more
+	sums   bulk.Sums // so that the check of its batches need not read it once more
 	summed clock.Instant
 }
 
