@@ -130,6 +130,7 @@ func TestBacklogIsBuiltFirst(t *testing.T) {
 	s := stub.ForTest(t, stub.Options{Keep: 1 << 30})
 	w := onStub(workload.EndToEnd, s)
 	w.Rate, w.Backlog, w.Warmup = workload.Rate{PerSecond: 10_000}, 500_000, 0
+	w.Duration = 3 * time.Second // the backlog takes half of one, and only what is received before the end counts
 	r := run(t, context.Background(), w)
 	whole(t, r)
 	if r.Received == 0 || r.Readers[0].Behind == 0 || r.Latencies[result.EndToEnd].Max < 200e3 {
