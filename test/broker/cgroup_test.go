@@ -23,9 +23,9 @@ func TestStalledReadersInACgroup(t *testing.T) {
 		var err error
 		p.Broker, err = process.Serve(t.Context(), program, p.Dir, "", readyWait, "--cores", "1", "--io", io)
 		must(t, err)
-		if !strings.Contains(p.Log(), fmt.Sprint("core_memory=", limit/2)) {
-			t.Error("it has not sized itself by the limit")
-		}
+		await(t, "it has sized itself by the limit", func() bool {
+			return strings.Contains(p.Log(), fmt.Sprint("core_memory=", limit/2))
+		})
 		var readers []func() error
 		for offset := int64(0); offset < batches; offset += apart {
 			readers = append(readers, slowReader(t, p.Dial(t), offset))

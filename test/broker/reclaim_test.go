@@ -53,9 +53,9 @@ func TestReclaimUnderAnswer(t *testing.T) {
 			}
 			rewrite(t, p, 1)
 		}
-		if !strings.Contains(p.Log(), "does not give its records as they were") {
-			t.Error("the log does not say why a connection was closed")
-		}
+		await(t, "the log says why a connection was closed", func() bool {
+			return strings.Contains(p.Log(), "does not give its records as they were")
+		})
 	})
 }
 
