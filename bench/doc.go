@@ -1,7 +1,7 @@
 // Command bench measures Millrace beside a real Apache Kafka, another build, or itself with other
 // settings.
 //
-//	bench kafka|engines|produce|fetch|e2e|txn|validation|cold|memory|steady|floor|partitions|restart
+//	bench kafka|engines|produce|fetch|e2e|txn|validation|cold|memory|steady|fresh|floor|partitions|restart
 //
 // kafka and engines are side by sides of record: hours, resumable, published in docs/BENCHMARKS.md. The
 // others are for whoever changes the code.

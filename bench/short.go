@@ -89,13 +89,16 @@ func buildLoads(b *brokers) (loads []*record.Load) {
 	return loads
 }
 
+// The topics that fetchShort reads, as the scenario file names them.
+const tailTopic, behindTopic = "tail", "filled"
+
 func fetchShort(*brokers) []*record.Load {
 	asked := []record.Asked{goal(record.CPUPerMillion), goal(record.CPUPerGB, 1.05), goal(record.Bytes, 1)}
 	tail := short("tail", "64 MB of the newest again and again, 1 MB per answer", builds, asked...)
-	tail.Before = written("tail", "64MB")
+	tail.Before = written(tailTopic, "64MB")
 	behind := short("behind", "once 1 GB of old data, 1 MB per answer", builds, goal(record.CPUPerGB, 1.3),
 		goal(record.Bytes))
-	behind.Before, behind.Measure = written("filled", "5GB"), readBehind
+	behind.Before, behind.Measure = written(behindTopic, "5GB"), readBehind
 	return []*record.Load{tail, behind}
 }
 
