@@ -118,14 +118,19 @@ func (g *seg) maxTime() int64 {
 	return ts
 }
 
-// wish is how far the file had better be allocated when need bytes of it have to be: at
-// least step further.
+// wish is how far the file had better be allocated when need bytes of it have to be: about step further, or twice as
+// far. Beyond its first window it ends with a whole one: ext4 reads a huge page that lies in two extents block by
+// block, at twenty times the cost.
 func (g *seg) wish(need, step int64) int64 {
 	if g.sealed() {
 		return need
 	}
 	step = min(max(g.alloc, ceil(step), firstAlloc), maxAllocStep)
-	return max(need, min(g.alloc+step, max(ceil(g.log.segmentBytes()), need)))
+	end := max(need, g.alloc+step)
+	if end > vfs.PageWindow {
+		end = max(end, need+vfs.PageWindow-1) &^ (vfs.PageWindow - 1)
+	}
+	return max(need, min(end, ceil(g.log.segmentBytes())))
 }
 
 // place says where the segment's files are.
