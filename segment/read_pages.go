@@ -142,7 +142,8 @@ func (rd *reader) windowFilled(f fill, w filledWindow) {
 		rd.readDirect(f.seg, f.buf)
 	default:
 		if w.alone {
-			rd.price.Filled(w.Cost, int64(len(w.Mem)))
+			rd.price.Filled(readcache.Fill{Bytes: int64(len(w.Mem)), Cost: w.Cost, Before: f.buf.Before(),
+				Recycled: w.spent.buf != nil})
 		}
 		rd.stats.ColdBytes += uint64(len(w.Mem))
 		f.buf.Mapped(rd.pool.Borrow(w.Mem, w.pages.done), w.Sums, rd.now)
@@ -179,13 +180,11 @@ func (rd *reader) looked(f fill, here bool) {
 // first to go: it stays where memory is free, and pushes nothing out that is read more than once.
 func (rd *reader) passed(g *seg, from, to int64) {
 	x := rd.of(g)
-	again := x.cold.WasRead(from)
 	rd.cache.Given(&x.cold, from, to)
 	if x.pages == nil {
 		return
 	}
 	rd.mapped.Renew(x, &x.mapped)
-	rd.price.Served(to-from, again)
 	for buf := x.cold.At(from); buf != nil && buf.End() <= to; buf = x.cold.At(buf.End()) {
 		if mem, first := buf.Passed(to); first {
 			p := x.pages

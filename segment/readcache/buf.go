@@ -45,6 +45,7 @@ type past struct {
 	read int64 // when a reader last came to its end, by Cache.loaded; 0: never
 	// The buffer that was last given up had [from, to) of it; no reader had come to what lay behind given.
 	from, given, to int32
+	windows         uint8 // that were made for it; the count stops at its end
 	gone            reuse.Mark
 }
 

@@ -1,6 +1,7 @@
 package readcache
 
 import (
+	"math"
 	"time"
 
 	"millrace/internal/arena"
@@ -17,6 +18,7 @@ type window struct {
 	looked clock.Instant // when it was there
 	looks  int           // since it was pinned
 	lost   int           // times in a row that it was taken back
+	before int           // windows that its bytes had
 	passed bool          // a reader has come to its end
 
 	sums   bulk.Sums // so that the check of its batches need not read it once more
@@ -42,11 +44,23 @@ func (c *Cache) AddWindow(f *File, size int64, w Want) *Buf {
 	}
 	at := w.Pos - w.Pos%size
 	b := c.enter(Buf{file: f, pos: at, end: min(at+size, w.Limit), have: at, filling: true, ahead: w.Ahead,
-		window: window{is: true}})
+		window: window{is: true, before: f.countWindow(at)}})
 	c.windows.all.Push(b, &b.use)
 	c.windows.count++
 	return b
 }
+
+// countWindow notes that a window is made at pos, and says how many there were before.
+func (f *File) countWindow(pos int64) int {
+	f.remember(int(pos / pastPiece))
+	p := &f.past[pos/pastPiece]
+	before := p.windows
+	p.windows = min(before, math.MaxUint8-1) + 1
+	return int(before)
+}
+
+// Before is how often the bytes of a window had one that was given up.
+func (b *Buf) Before() int { return b.before }
 
 // IsWindow says that it is one, and no buffer of memory.
 func (b *Buf) IsWindow() bool { return b.is }

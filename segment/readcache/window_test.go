@@ -123,3 +123,18 @@ func TestSumsOfWindows(t *testing.T) {
 		}
 	}
 }
+
+func TestWindowsAreCounted(t *testing.T) {
+	c := New(arena.New(8<<20), func() bool { return false })
+	var f File
+	for i := range 300 {
+		b := c.AddWindow(&f, 2<<20, Want{Pos: 5 << 20, Limit: 1 << 30})
+		if b.Before() != min(i, 255) {
+			t.Fatalf("%d before window %d", b.Before(), i)
+		}
+		c.Fail(b)
+	}
+	if b := c.AddWindow(&f, 2<<20, Want{Pos: 6 << 20, Limit: 1 << 30}); b.Before() != 0 {
+		t.Fatalf("%d before the first one of other bytes", b.Before())
+	}
+}
