@@ -172,7 +172,7 @@ func (c *Core) alert() { c.alertUntil = c.now.Mono + alertFor }
 // wakes is when the core has something to do that no completion tells.
 func (c *Core) wakes() clock.Instant {
 	next := min(c.timers.next(), c.net.Wakes(), c.partitions.wakes(c.now.Mono), c.shares.parked.Next(),
-		c.peers.Wakes(), c.replicas.Wakes())
+		c.peers.Wakes(), c.replicas.Wakes(), c.reads.unblocks(c))
 	if c.groups.Waits() || c.txns.Waits() || c.shares.Waits() {
 		next = min(next, c.now.Mono+starvedPause)
 	}

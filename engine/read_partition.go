@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/replication"
 	"millrace/segment"
@@ -11,7 +12,8 @@ type readTable struct {
 	pinned     int // bytes of the buffers that readers hold, whole: none is free before they let go
 	parked     int // plans of this core's own that wait
 	woken      []*readSub
-	pinBlocked []*partition // with reads that got nothing, because readers hold too much
+	pinBlocked []*partition  // with reads that got nothing, because readers hold too much
+	unblocked  clock.Instant // when those were last read again
 	beyond     beyondEnd
 }
 
@@ -22,6 +24,9 @@ const pinnedPiece = 16 << 10
 // smallAnswer is what a fetch still gets when readers hold their share, until they hold twice
 // as much: who reads little goes on beside those who asked for much and do not read it.
 const smallAnswer = 64 << 10
+
+// unblockPause is how often blocked reads are tried again while there is memory for few of them.
+const unblockPause = clock.Instant(10_000_000)
 
 // coldMax is how many partitions a fetch has read from the disk on one core: others wait behind them.
 const coldMax = 512
@@ -248,7 +253,7 @@ func (b *readTable) wake(c *Core, part *partition) {
 	b.woken = b.woken[:0]
 }
 
-// dry notes a partition whose readers got nothing.
+// blockPins notes a partition whose readers got nothing.
 func (b *readTable) blockPins(part *partition) {
 	if !part.pinBlocked {
 		part.pinBlocked = true
@@ -256,13 +261,25 @@ func (b *readTable) blockPins(part *partition) {
 	}
 }
 
+// unblocks is when those are to be read again: as soon as memory is not short any more, for then nobody is made to
+// let go of the rest.
+func (b *readTable) unblocks(c *Core) clock.Instant {
+	switch {
+	case len(b.pinBlocked) == 0 || b.pinned >= c.pinMax():
+		return clock.Never
+	case b.pinned > c.pinMax()/2:
+		return max(b.unblocked+unblockPause, c.now.Mono)
+	}
+	return c.now.Mono
+}
+
 // unblockPins reads again for those who got nothing, once others have let go of memory.
 func (b *readTable) unblockPins(c *Core) {
-	if len(b.pinBlocked) == 0 || b.pinned > c.pinMax()/2 {
+	if c.now.Mono < b.unblocks(c) {
 		return
 	}
 	parts := b.pinBlocked
-	b.pinBlocked = nil
+	b.pinBlocked, b.unblocked = nil, c.now.Mono
 	for _, p := range parts {
 		p.pinBlocked = false
 		b.wake(c, p)
