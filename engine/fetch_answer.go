@@ -43,7 +43,7 @@ func (t *fetchTask) answer(c *Core) {
 		return
 	}
 	meta := c.encodeFetch(t, b.Mem[:0], sessionID, c.net.ThrottleMillis(cn))
-	windows := t.lineUp(meta)
+	pieces := t.lineUp(meta, records)
 	if len(t.cuts) > 0 && !cn.Session().Internal {
 		c.noteDelivery(t)
 	}
@@ -51,7 +51,7 @@ func (t *fetchTask) answer(c *Core) {
 	if t.code != protocol.None {
 		c.requests.Count(protocol.Fetch, t.code)
 	}
-	c.net.RespondPieces(cn, t.to, b, t.pieces, len(meta)+records, windows)
+	c.net.RespondPieces(cn, t.to, b, pieces)
 }
 
 // fits says whether what was read goes into an answer that has total bytes of records: the first goes whole (KIP-74).
@@ -197,8 +197,9 @@ func countTopics(items []fetchItem) int {
 	return n
 }
 
-// lineUp puts the pieces of the answer together, whose meta bytes are mem. So many lie in the page cache.
-func (t *fetchTask) lineUp(mem []byte) (windows int) {
+// lineUp puts the pieces of the answer together, which has mem and so many bytes of records.
+func (t *fetchTask) lineUp(mem []byte, records int) conn.Pieces {
+	p := conn.Pieces{Size: len(mem) + records}
 	dst, at := t.pieces[:0], 0
 	for _, cut := range t.cuts {
 		if cut.pos > at {
@@ -208,17 +209,18 @@ func (t *fetchTask) lineUp(mem []byte) (windows int) {
 		it := &t.items[cut.item]
 		s := t.subs[it.core]
 		r := &s.reads[it.read]
+		p.Scarce = p.Scarce || s.scarce
 		for _, e := range s.extents[r.from:r.to] {
 			if dst = append(dst, conn.Piece(e.Mem)); e.Buf.Borrowed() {
-				windows++
+				p.Windows++
 			}
 		}
 	}
 	if at < len(mem) {
 		dst = append(dst, conn.Piece(mem[at:]))
 	}
-	t.pieces = dst
-	return windows
+	t.pieces, p.Vec = dst, dst
+	return p
 }
 
 // metaMax is the room that the answer takes at most, without its records.

@@ -162,7 +162,7 @@ func (s *readSub) leaveOut(r *partitionRead, all []segment.Abort) {
 
 // deliverFetched sends a part that has been read home.
 func (c *Core) deliverFetched(s *readSub) {
-	s.bytes = 0
+	s.bytes, s.scarce = 0, c.reads.pinned >= c.pinMax()/2
 	for i := range s.reads {
 		s.bytes += s.reads[i].bytes
 	}

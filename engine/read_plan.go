@@ -63,6 +63,7 @@ type readSub struct {
 	watchAll   bool // partitions with too little are waited for, too
 	notified   bool
 	pinBlocked bool // nothing was read, because readers hold too much
+	scarce     bool // with it readers hold so much that further answers are cut short
 	moved      bool // a partition is another core's
 	lent       bool // is with the other core
 }

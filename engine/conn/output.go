@@ -34,6 +34,7 @@ type output struct {
 	refused bool        // the last send took nothing
 
 	mapped     bool // some of pieces lie in the page cache
+	scarce     bool // some are not to be lent
 	populating bool // the operation under way makes them resident
 	pins       pins
 
@@ -116,7 +117,7 @@ func (s *Set) sendUpTo(cn *Conn, limit uint64) (bytes uint64) {
 		break
 	}
 	op := netio.Op{Kind: netio.OpSend, Fd: cn.fd, Tag: cn.tag(TagSend), Vec: left}
-	if out.copies < copiesMost && cn.due.held == cn.due.head { // so that those before come free
+	if out.copies < copiesMost && !out.scarce && cn.due.held == cn.due.head { // so that those before come free
 		op.Flags = netio.ZeroCopy
 	}
 	if out.pins.beyond {
@@ -154,7 +155,7 @@ func (s *Set) populated(cn *Conn, res int32) {
 // lineUp turns ready responses into pieces.
 func (s *Set) lineUp(cn *Conn) {
 	out, due := &cn.out, &cn.due
-	out.pieces, out.mapped, out.pins.beyond = out.pieces[:0], false, false
+	out.pieces, out.mapped, out.scarce, out.pins.beyond = out.pieces[:0], false, false, false
 	for out.queued = due.head; out.queued != due.tail; out.queued++ {
 		r := due.at(out.queued)
 		switch {
@@ -168,6 +169,7 @@ func (s *Set) lineUp(cn *Conn) {
 			}
 		case r.pieces != nil:
 			out.pieces, out.mapped = append(out.pieces, r.pieces...), out.mapped || r.windows > 0
+			out.scarce = out.scarce || r.scarce
 			s.pin(cn, r)
 		case len(out.pieces) > 0 && due.at(out.queued-1).buf == r.buf:
 			out.pieces[len(out.pieces)-1].Len += uint64(len(r.mem)) // it lies behind that one

@@ -14,7 +14,8 @@ func (w *world) fetch(k *sock, size, windows int) (copied bool) {
 	w.run()
 	to := w.asked[0].to
 	w.asked = nil
-	w.s.RespondPieces(w.s.Find(to), to, nil, []netio.Vec{Piece(make([]byte, size))}, size, windows)
+	w.s.RespondPieces(w.s.Find(to), to, nil, Pieces{Vec: []netio.Vec{Piece(make([]byte, size))}, Size: size,
+		Windows: windows})
 	w.turn(0)
 	defer w.run()
 	return k.send.Flags&netio.CopyMapped != 0

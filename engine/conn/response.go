@@ -32,6 +32,7 @@ type response struct {
 	mem     []byte      // what is sent
 	pieces  []netio.Vec // or these, which the task keeps
 	windows int         // so many of them lie in the page cache
+	scarce  bool        // their memory is wanted back soon
 	size    int
 	copied  int // bytes of the request that its handler has a copy of
 	started clock.Instant
@@ -110,11 +111,18 @@ func (s *Set) Respond(cn *Conn, to Ref, mem []byte) {
 	s.done(cn, r, responseReady)
 }
 
-// RespondPieces is Respond for what lies in several places, size bytes in all. The task keeps
-// them until it is released. So many windows of them are netio.Mapped.
-func (s *Set) RespondPieces(cn *Conn, to Ref, buf *arena.Buf, pieces []netio.Vec, size, windows int) {
+// Pieces are a response that lies in several places. Its task keeps them until it is released.
+type Pieces struct {
+	Vec     []netio.Vec
+	Size    int  // bytes in all
+	Windows int  // so many are netio.Mapped
+	Scarce  bool // their memory is not to be lent: it would stay with the kernel until the client reads
+}
+
+// RespondPieces is Respond for those.
+func (s *Set) RespondPieces(cn *Conn, to Ref, buf *arena.Buf, p Pieces) {
 	r := cn.due.at(to.seq)
-	r.buf, r.pieces, r.size, r.windows = buf, pieces, size, windows
+	r.buf, r.pieces, r.size, r.windows, r.scarce = buf, p.Vec, p.Size, p.Windows, p.Scarce
 	s.done(cn, r, responseReady)
 }
 

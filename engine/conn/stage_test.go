@@ -260,7 +260,8 @@ func TestPagesAreSealedWhenResident(t *testing.T) {
 	w.settle(1 << 30)
 	want := bytes.Repeat([]byte("records"), 500_000)
 	pages, to := make([]byte, len(want)), w.asked[0].to
-	w.s.RespondPieces(w.s.Find(to), to, nil, []netio.Vec{Piece(pages[:9]), Piece(pages[9:])}, len(pages), 2)
+	w.s.RespondPieces(w.s.Find(to), to, nil, Pieces{Vec: []netio.Vec{Piece(pages[:9]), Piece(pages[9:])},
+		Size: len(pages), Windows: 2})
 	for w.settle(300_000); k.populate != nil; w.settle(300_000) {
 		op := k.populate
 		k.populate = nil

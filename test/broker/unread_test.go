@@ -52,3 +52,22 @@ func TestFetchingWithoutReading(t *testing.T) {
 		await(t, "pages are sent again", func() bool { return uncopied() > before })
 	})
 }
+
+// Memory that is lent to a send is ours to keep until the client reads. Readers that stand still with more of it than
+// readers may hold are served as if all had been copied: none waits for the others, and none is closed.
+func TestStalledReadersOfTheTail(t *testing.T) {
+	const batches, size = 60, 600_000
+	onEngines(t, func(t *testing.T, io string) {
+		p := Start(t, "", "--cores", "1", "--io", io, "--set", "memory.bytes=134217728")
+		createTopic(t, client(t, p), "old", 1, nil)
+		writer, req := p.Dial(t), produceOne("old", size)
+		var readers []func() error
+		for offset := range int64(batches) {
+			exchange(t, writer, req)
+			readers = append(readers, slowReader(t, p.Dial(t), offset))
+		}
+		for _, finish := range readers {
+			must(t, finish())
+		}
+	})
+}
