@@ -102,7 +102,7 @@ func (s *Set) partOfFrame(cn *Conn, b []byte, need int) {
 			return
 		}
 	}
-	s.large.begin(cn, s.now-s.idle.last)
+	s.large.begin(cn, s.now, s.idle.last)
 }
 
 // admit reads a request's header, checks what does not depend on its body, and reserves its

@@ -157,7 +157,7 @@ func (s *Set) Received(d *netio.Completion) *Conn {
 	in := &cn.in
 	s.worked(cn, 0)
 	was := in.op
-	in.op = opNone
+	in.op, cn.large.heldUntil = opNone, s.now
 	if cn.phase == phaseClosing {
 		s.reap(cn)
 		return nil

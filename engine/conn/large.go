@@ -37,6 +37,8 @@ type largeFrame struct {
 	prev, next   *Conn
 	came         int           // bytes since the last check
 	spent, stall clock.Instant // time in which the frame came, and in which it did not
+	held         clock.Instant // time since the last check in which it was not read, up to heldUntil
+	heldUntil    clock.Instant // or when the last receive ended, if that is later
 }
 
 // largeFrames are a core's connections in the middle of a large frame, the eldest first.
@@ -53,12 +55,12 @@ type largeFrames struct {
 }
 
 // begin notes that a connection is in the middle of a large frame.
-func (l *largeFrames) begin(cn *Conn, sinceCheck clock.Instant) {
+func (l *largeFrames) begin(cn *Conn, now, lastCheck clock.Instant) {
 	f := &cn.large
 	if f.listed {
 		return
 	}
-	*f = largeFrame{listed: true, prev: l.last, stall: -sinceCheck, spent: -sinceCheck}
+	*f = largeFrame{listed: true, prev: l.last, stall: lastCheck - now, spent: lastCheck - now, heldUntil: now}
 	if l.last == nil {
 		l.first = cn
 	} else {
@@ -92,6 +94,12 @@ func (l *largeFrames) end(s *Set, cn *Conn) {
 	}
 	*f = largeFrame{}
 	l.most, l.freed = 0, true // somebody else is the eldest now
+}
+
+// excuse notes that a connection in the middle of a large frame has not been read until now.
+func (s *Set) excuse(cn *Conn) {
+	f := &cn.large
+	f.held, f.heldUntil = f.held+s.now-max(f.heldUntil, s.idle.last), s.now
 }
 
 // waitForLarge leaves a connection unread until memory is free. A poll tells whether there is
@@ -189,8 +197,8 @@ func (l *largeFrames) wakes(now clock.Instant) clock.Instant {
 // it is held up by us does not count. It is called at each idle check, after span.
 func (s *Set) pace(cn *Conn, span clock.Instant, short bool) {
 	f, have := &cn.large, cn.in.wr-cn.in.rd
-	came := f.came
-	f.came = 0
+	came, span := f.came, span-f.held
+	f.came, f.held = 0, 0
 	if s.core.StallMillis <= 0 {
 		return
 	}

@@ -46,6 +46,9 @@ func (s *Set) resume(cn *Conn, why Pause) {
 	if why&cn.paused&PauseLarge != 0 {
 		s.large.waiting--
 	}
+	if why&cn.paused != 0 && cn.large.listed && cn.in.op == opNone {
+		s.excuse(cn)
+	}
 	cn.paused &^= why
 }
 
