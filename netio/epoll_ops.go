@@ -31,6 +31,9 @@ func (e *epoll) start(op *Op) {
 	case OpQueued:
 		e.calls++
 		e.finish(op.Tag, queued(op.Fd))
+	case OpLimitUnsent, OpLimitReceived:
+		e.calls++
+		e.finish(op.Tag, limitSocket(op))
 	case OpRead, OpWrite, OpSync:
 		e.startFile(op)
 	case OpClose:

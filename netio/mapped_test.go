@@ -251,3 +251,35 @@ func TestQueued(t *testing.T) {
 		}
 	})
 }
+
+// A socket whose peer reads nothing takes little while it is limited, and more afterwards.
+func TestLimitUnsent(t *testing.T) {
+	const limit, packets = 128 << 10, 2 * 64 << 10
+	onEngines(t, Options{}, func(t *testing.T, h *harness) {
+		m := h.mem(32 << 20)
+		from, _ := sender(t, h)
+		for _, most := range []int64{limit, 0} {
+			set := h.do(Op{Kind: OpLimitUnsent, Fd: *from, Off: most}).Res
+			h.do(Op{Kind: OpSend, Fd: *from, Mem: m})
+			unsent, err := unix.IoctlGetInt(int(*from), unix.SIOCOUTQNSD)
+			if set != 0 || err != nil || (unsent <= limit+packets) != (most == limit) {
+				t.Fatalf("at most %d: result %d, %d bytes unsent, %v", most, set, unsent, err)
+			}
+		}
+	})
+}
+
+func TestLimitReceived(t *testing.T) {
+	onEngines(t, Options{}, func(t *testing.T, h *harness) {
+		_, to := h.tcp()
+		set := h.do(Op{Kind: OpLimitReceived, Fd: *to, Off: 50_000}).Res
+		room, err := unix.GetsockoptInt(int(*to), unix.SOL_SOCKET, unix.SO_RCVBUF)
+		if set != 0 || err != nil || room != 2*50_000 { // as much again is for the kernel's overhead
+			t.Fatalf("result %d, room for %d bytes, %v", set, room, err)
+		}
+		set = h.do(Op{Kind: OpLimitReceived, Fd: *to}).Res
+		if locks, err := unix.GetsockoptInt(int(*to), unix.SOL_SOCKET, unix.SO_BUF_LOCK); err == nil && locks != 0 {
+			t.Fatalf("result %d, and it may still not grow", set)
+		}
+	})
+}

@@ -48,6 +48,12 @@ const (
 	// OpQueued asks how much a socket keeps that its peer has yet to acknowledge. Res = bytes, with the kernel's
 	// overhead; 0 also after a reset.
 	OpQueued
+	// OpLimitUnsent has a socket take no more while Off bytes in it are yet to be sent (TCP_NOTSENT_LOWAT, tcp(7)); 0:
+	// as many as the system allows. What is on its way does not count, so a long path stays full.
+	OpLimitUnsent
+	// OpLimitReceived gives a socket room for about Off received bytes (SO_RCVBUF, socket(7)); 0: it may grow again,
+	// which fails before Linux 5.14 (SO_BUF_LOCK).
+	OpLimitReceived
 
 	// OpRead reads a file at Off into Mem. Res = bytes, may be short.
 	OpRead

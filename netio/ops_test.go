@@ -355,6 +355,7 @@ func TestBadDescriptors(t *testing.T) {
 				{Kind: OpRecv, Mem: m}, {Kind: OpPoll}, {Kind: OpSend, Mem: m},
 				{Kind: OpSend, Vec: vecOf(m, m)}, {Kind: OpRead, Mem: m}, {Kind: OpWrite, Mem: m},
 				{Kind: OpSync}, {Kind: OpClose}, {Kind: OpAccept}, {Kind: OpShutdown}, {Kind: OpQueued},
+				{Kind: OpLimitUnsent}, {Kind: OpLimitReceived},
 			} {
 				op.Fd = fd
 				if c := h.do(op); c.Res != -int32(unix.EBADF) || c.More {

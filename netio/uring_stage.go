@@ -33,6 +33,10 @@ func (u *uring) stage(op *Op) bool {
 		u.work.calls++
 		u.finish(op.Tag, queued(op.Fd))
 		return true
+	case OpLimitUnsent, OpLimitReceived:
+		u.work.calls++
+		u.finish(op.Tag, limitSocket(op))
+		return true
 	case OpCancel:
 		if u.cancelWaiting(op) {
 			return true
