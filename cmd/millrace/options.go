@@ -93,7 +93,7 @@ func (s settings) cluster(c *engine.Config) error {
 // memory shares the host's, or takes what is given as long as every core can work with it.
 func (s settings) memory(o *options) error {
 	c, usable := &o.engine, usableMemory()
-	c.MemoryBytes = defaultMemory(usable, c.Cores)
+	c.MemoryBytes, c.SocketsCount = defaultMemory(usable, c.Cores), socketsCount()
 	if _, given := s[setMemory]; !given {
 		o.memoryFloor = memoryFloor(usable, c.Cores)
 		return checkMemory(usable, c.Cores)

@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/internal/cgroup"
 )
 
 // usableMemory is what this process may use: the machine's, or less by a cgroup.
@@ -20,6 +22,9 @@ func usableMemory() int64 {
 	}
 	return m.usable
 }
+
+// socketsCount says whether the buffers of sockets come out of that.
+func socketsCount() bool { return cgroup.Read(os.DirFS("/")).Sockets }
 
 // Shares of the usable memory, and how much of it a core should have to take a few of the
 // largest requests.

@@ -136,6 +136,9 @@ func (s *Set) Adopt(n *Newcomer) {
 		in:      input{size: inputMin, piece: waitAllFrom},
 		due:     responses{ring: ring}, out: output{pieces: pieces},
 	}
+	if s.core.SocketsCount {
+		s.limitIntake(cn, receivedMost)
+	}
 	if n.Unknown {
 		s.welcome(cn)
 	}
@@ -210,6 +213,7 @@ func (s *Set) reap(cn *Conn) {
 // release closes the socket, and frees its slot.
 func (s *Set) release(cn *Conn) {
 	s.unpin(cn, cn.out.pins.bytes)
+	s.endIntake(cn)
 	s.close(cn.fd)
 	cn.phase = phaseFree
 	s.live--

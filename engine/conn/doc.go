@@ -27,4 +27,6 @@
 //	I9  Beside writers long responses take the core for one slice a turn, together (slices.go).
 //	I10 What lies in the page cache is encrypted only right after netio.OpPopulate, however long it has waited.
 //	I11 Clients that stop reading keep only a bounded part of the page cache from the kernel (pinned.go).
+//	I12 Where sockets count against a limit of the process's memory, they hold a part of that, and beyond it about
+//	    100 KiB each way (pinned.go, intake.go).
 package conn

@@ -54,6 +54,7 @@ type input struct {
 	proven int // size of the largest since the connection was quiet
 	piece  int // the most that one receive waits for
 	align  alignment
+	intake intake
 }
 
 func (in *input) bytes() []byte {
@@ -200,6 +201,9 @@ func (s *Set) took(cn *Conn, n int) {
 	cn.lastUsed = s.now
 	if cn.large.came += n; s.inWide(cn) {
 		s.wide.received(s.now, n)
+	}
+	if in.intake.limited {
+		s.tookLimited(cn, n)
 	}
 	s.core.Stats.Copied.Received += uint64(n)
 	if cn.tls == nil {

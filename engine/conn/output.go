@@ -90,6 +90,7 @@ func (s *Set) send(cn *Conn) {
 		s.lineUp(cn)
 		if out.left = out.pieces; len(out.left) > 0 {
 			s.askQueued(cn, earlier)
+			s.limitUnsent(cn)
 		}
 	}
 	if cn.tls != nil {
@@ -155,7 +156,8 @@ func (s *Set) populated(cn *Conn, res int32) {
 // lineUp turns ready responses into pieces.
 func (s *Set) lineUp(cn *Conn) {
 	out, due := &cn.out, &cn.due
-	out.pieces, out.mapped, out.scarce, out.pins.beyond = out.pieces[:0], false, false, false
+	out.pieces, out.mapped, out.scarce = out.pieces[:0], false, false
+	out.pins.beyond, out.pins.large = false, false
 	for out.queued = due.head; out.queued != due.tail; out.queued++ {
 		r := due.at(out.queued)
 		switch {

@@ -10,35 +10,63 @@ import (
 // 2 MiB for a few bytes. Consumers that stand still would so take all memory. What they may keep is reckoned, and
 // beyond a share of the core's memory sockets get copies (I11). Neither a further request nor the end of a connection
 // proves that its client has read: only the socket tells.
+//
+// In a cgroup of the second version the sockets' own buffers count, too, and the process is killed for them. There they
+// are part of the reckoning, and a socket takes little of what is not reckoned: the rest waits where it lies (I12).
 
 const (
 	// pinnedShare is that share.
 	pinnedShare = 2
 	// socketHolds is about what the buffers of both ends take, with Linux's defaults.
 	socketHolds = 8 << 20
+	// unsentMost is that little, about Kafka's socket.send.buffer.bytes.
+	unsentMost = 128 << 10
 	// lingerMost is how long the client of a connection that has ended may take for its last pages; lingerPause is
 	// how often that is looked at.
 	lingerMost, lingerPause = clock.Instant(30_000_000_000), clock.Instant(250_000_000)
 )
 
-// pins are the bytes of the page cache that a socket may keep.
+// pins are the bytes of the kernel's memory that a socket may keep.
 type pins struct {
 	bytes  int64
 	asked  int64         // those of them that the netio.OpQueued under way tells about; 0: there is none
 	beyond bool          // what is lined up now would exceed the share, and goes as copies
 	until  clock.Instant // not 0: the connection has ended, but for these
+
+	large   bool // what is lined up now has more than unsentMost, and that is reckoned
+	limited bool // the socket takes no more than that
 }
 
 // pin comes before a Fetch's response is sent.
 func (s *Set) pin(cn *Conn, r *response) {
 	p := &cn.out.pins
-	if r.windows == 0 || cn.tls != nil || p.beyond {
+	var bytes int64
+	if r.windows > 0 && cn.tls == nil {
+		bytes = int64(min(r.windows, r.windows*socketHolds/r.size+1)) * vfs.PageWindow
+	}
+	if s.core.SocketsCount && r.size > unsentMost {
+		bytes, p.large = bytes+int64(min(r.size, socketHolds/2)), true
+	}
+	if bytes == 0 || p.beyond {
 		return
 	}
-	bytes := int64(min(r.windows, r.windows*socketHolds/r.size+1)) * vfs.PageWindow
 	if p.beyond = s.pinned+bytes > s.core.Pool.Budget()/pinnedShare; !p.beyond {
 		p.bytes, s.pinned = p.bytes+bytes, s.pinned+bytes
 	}
+}
+
+// limitUnsent tells the socket how much it may take of what is lined up, if that is another amount than before.
+func (s *Set) limitUnsent(cn *Conn) {
+	p := &cn.out.pins
+	limited := s.core.SocketsCount && (p.beyond || !p.large)
+	if limited == p.limited {
+		return
+	}
+	op := netio.Op{Kind: netio.OpLimitUnsent, Fd: cn.fd, Tag: tagNobody}
+	if p.limited = limited; limited {
+		op.Off = unsentMost
+	}
+	s.op(op)
 }
 
 func (s *Set) unpin(cn *Conn, bytes int64) {

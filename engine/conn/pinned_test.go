@@ -86,3 +86,26 @@ func TestEndingWithoutReading(t *testing.T) {
 		}
 	}
 }
+
+// Where sockets count, one takes much only of an answer that is reckoned, also if that has no pages.
+func TestSocketsThatCount(t *testing.T) {
+	for _, count := range []bool{true, false} {
+		w := newWorld(t, 20<<20) // for two full sockets and a half
+		w.s.core.SocketsCount = count
+		a, b, c := w.connect(1), w.connect(2), w.connect(3)
+		for i, step := range []struct {
+			k       *sock
+			size    int
+			limited bool
+		}{
+			{a, 100, true}, {a, 5 << 20, false}, {b, 4 << 20, false},
+			{c, 3 << 20, true}, {c, 2 << 20, false},
+			{a, unsentMost, true}, // and its socket is found empty
+			{c, 3 << 20, false},
+		} {
+			if w.fetch(step.k, step.size, 0); (step.k.unsentMost == unsentMost) != (count && step.limited) {
+				t.Errorf("count %t, step %d: limit %d, with %d bytes pinned", count, i, step.k.unsentMost, w.s.pinned)
+			}
+		}
+	}
+}

@@ -39,6 +39,8 @@ type Core struct {
 	StallMillis int64 // request.stall.ms
 	MemoryBytes int64 // memory.bytes, for the log
 
+	SocketsCount bool // their buffers, against a limit of the process's memory
+
 	LoginTimeout time.Duration // connections.max.unauthenticated.ms
 
 	// Align is asked about frames of AlignFrom bytes and more: where in a page one with this head and size (both
@@ -81,7 +83,8 @@ type Set struct {
 	responses int64 // bytes of responses' buffers
 	promised  int64 // responses that have none yet
 	copied    int64 // bytes of requests that handlers have copies of
-	pinned    int64 // bytes of the page cache that sockets may keep
+	pinned    int64 // bytes of the kernel's memory that sockets may keep for answers
+	growing   int64 // sockets whose room for received bytes is left to the kernel, though it counts
 	crowd     crowd
 	large     largeFrames
 	wide      wideFrames

@@ -42,15 +42,17 @@ type timer struct {
 
 // sock is the kernel's side of a connection and its client.
 type sock struct {
-	recv, send *netio.Op
-	populate   *netio.Op
-	asking     *netio.Op
-	queued     int32 // what that is told
-	lent       []lent
-	in, out    []byte // sent and received by the client
-	ended      bool   // the client sends no more
-	closed     bool   // by the set
-	reset      bool
+	recv, send   *netio.Op
+	populate     *netio.Op
+	asking       *netio.Op
+	queued       int32 // what that is told
+	unsentMost   int64
+	receivedMost int64
+	lent         []lent
+	in, out      []byte // sent and received by the client
+	ended        bool   // the client sends no more
+	closed       bool   // by the set
+	reset        bool
 }
 
 // lent is memory that the kernel has beyond the result of a send.
@@ -170,6 +172,10 @@ func (w *world) submit(op *netio.Op) {
 		k.populate = op
 	case netio.OpQueued:
 		k.asking = op
+	case netio.OpLimitUnsent:
+		k.unsentMost = op.Off
+	case netio.OpLimitReceived:
+		k.receivedMost = op.Off
 	case netio.OpCancel:
 		if k.recv != nil {
 			w.received(k, -int(syscall.ECANCELED))

@@ -14,6 +14,8 @@ type Limits struct {
 	CPUs   float64 // processors' worth of time; 0: no limit
 	Memory int64   // bytes above which it is killed or throttled; 0: no limit
 	Free   int64   // of those: unused, or page cache that the kernel gives up at once
+
+	Sockets bool // their buffers count against Memory, as in the second version
 }
 
 // unlimited and more is what the first version says where there is no limit.
@@ -26,7 +28,9 @@ func Read(root fs.FS) (l Limits) {
 		if cpus := g.cpus(); cpus > 0 && (l.CPUs == 0 || cpus < l.CPUs) {
 			l.CPUs = cpus
 		}
-		switch limit := g.memory(); {
+		limit := g.memory()
+		l.Sockets = l.Sockets || limit != unlimited && g.text("memory.max", "memory.high") != ""
+		switch {
 		case limit == unlimited:
 		case l.Memory == 0:
 			l.Memory, l.Free = limit, max(limit-g.used(), 0)

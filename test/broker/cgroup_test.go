@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"millrace/bench/process"
 	"millrace/internal/vfs"
@@ -19,39 +20,103 @@ func TestStalledReadersInACgroup(t *testing.T) {
 	program := confined(t, limit)
 	onEngines(t, func(t *testing.T, io string) {
 		p, _ := withOldSegment(t, io, batches, 2*vfs.PageWindow/apart-100_000)
-		p.Stop(t)
-		var err error
-		p.Broker, err = process.Serve(t.Context(), program, p.Dir, "", readyWait, "--cores", "1", "--io", io)
-		must(t, err)
-		await(t, "it has sized itself by the limit", func() bool {
-			return strings.Contains(p.Log(), fmt.Sprint("core_memory=", limit/2))
-		})
+		p.confine(t, program, io, limit)
 		var readers []func() error
 		for offset := int64(0); offset < batches; offset += apart {
 			readers = append(readers, slowReader(t, p.Dial(t), offset))
 		}
 		for _, finish := range readers {
-			must(t, finish())
+			if err := finish(); err != nil && firstVersion() != "" { // in the second some are closed
+				t.Fatal(err)
+			}
 		}
 		p.Stop(t)
 	})
 }
 
-// confined is the broker's program in a new group below the test's, with so many bytes of memory.
+// Sockets have room for more than the limit, and in a group of the second version that counts. The broker lives, and
+// serves one more than the readers that stand still.
+func TestReadersSocketsInACgroup(t *testing.T) {
+	inASmallGroup(t, func(t *testing.T, p *Process) {
+		for range manySockets {
+			slowReader(t, p.Dial(t), 0)
+		}
+		must(t, slowReader(t, p.Dial(t), 1)())
+	})
+}
+
+// And more writers than it has memory for, which have to wait.
+func TestWritersSocketsInACgroup(t *testing.T) {
+	inASmallGroup(t, func(t *testing.T, p *Process) {
+		frame, ended := frameOf(produceOne("old", socketBatch)), make(chan error, manySockets)
+		for range manySockets {
+			conn := p.Dial(t)
+			must(t, conn.SetDeadline(time.Now().Add(5*time.Minute)))
+			go func() {
+				_, err := conn.Write(frame)
+				if err == nil {
+					_, err = conn.Read(make([]byte, 1))
+				}
+				ended <- err
+			}()
+		}
+		for range manySockets {
+			must(t, <-ended)
+		}
+	})
+}
+
+const manySockets, socketBatch = 300, 1_500_000
+
+// inASmallGroup tests each engine with two such batches in "old", and less memory than one for each socket.
+func inASmallGroup(t *testing.T, test func(*testing.T, *Process)) {
+	const limit = 256 << 20
+	program := confined(t, limit)
+	onEngines(t, func(t *testing.T, io string) {
+		p, _ := withOldSegment(t, io, 2, socketBatch)
+		p.confine(t, program, io, limit)
+		test(t, p)
+		p.Stop(t)
+	})
+}
+
+// confine starts it again as a program that confined has made.
+func (p *Process) confine(t *testing.T, program, io string, limit int) {
+	p.Stop(t)
+	var err error
+	p.Broker, err = process.Serve(t.Context(), program, p.Dir, "", readyWait, "--cores", "1", "--io", io)
+	must(t, err)
+	await(t, "it has sized itself by the limit", func() bool {
+		return strings.Contains(p.Log(), fmt.Sprint("core_memory=", limit/2))
+	})
+}
+
+// confined is the broker's program in a new group with so many bytes of memory. That is below the test's, where the
+// kernel allows it: in the second version only the root has both processes and groups with limits.
 func confined(t *testing.T, bytes int) (program string) {
-	own, _ := os.ReadFile("/proc/self/cgroup")
-	m := regexp.MustCompile(`(?m)^\d+:memory:(.*)$`).FindSubmatch(own)
-	if m == nil {
-		t.Skip("no memory controller of the first version")
+	above, limit := "/sys/fs/cgroup", "memory.max"
+	if own := firstVersion(); own != "" {
+		above, limit = filepath.Join(above, "memory", own), "memory.limit_in_bytes"
+	} else if on, _ := os.ReadFile(above + "/cgroup.subtree_control"); !strings.Contains(string(on), "memory") {
+		t.Skip("no memory controller")
 	}
-	group, err := os.MkdirTemp(filepath.Join("/sys/fs/cgroup/memory", string(m[1])), "millrace")
+	group, err := os.MkdirTemp(above, "millrace")
 	if err != nil {
 		t.Skip(err)
 	}
 	t.Cleanup(func() { must(t, os.Remove(group)) })
-	must(t, os.WriteFile(filepath.Join(group, "memory.limit_in_bytes"), fmt.Append(nil, bytes), 0))
+	must(t, os.WriteFile(filepath.Join(group, limit), fmt.Append(nil, bytes), 0))
 	program = filepath.Join(t.TempDir(), "millrace")
 	script := fmt.Sprintf("#!/bin/sh\necho $$ > '%s/cgroup.procs' && exec '%s' \"$@\"\n", group, Binary(t))
 	must(t, os.WriteFile(program, []byte(script), 0o700))
 	return program
+}
+
+// firstVersion is the test's group, if the memory controller is of that version.
+func firstVersion() string {
+	own, _ := os.ReadFile("/proc/self/cgroup")
+	if m := regexp.MustCompile(`(?m)^\d+:memory:(.*)$`).FindSubmatch(own); m != nil {
+		return string(m[1])
+	}
+	return ""
 }
