@@ -114,6 +114,12 @@ test-console: ## the console in headless Chromium, and what it costs (SHORT=1: s
 test-stalled: build ## unit tests of PKGS on a machine that keeps standing still: finds those that trust a clock (needs root)
 	./test/stall.sh go test -count=1 -p $(JOBS) -timeout 20m $(or $(PKGS),./...)
 
+.PHONY: test-kernel
+test-kernel: build ## what leans on the kernel, under another Linux with cgroup v2 (KERNEL=a package of Debian, FS=xfs; needs QEMU)
+	TESTED_PROGRAM="$(CURDIR)/bin/millrace" go test -count=1 -p 1 -timeout 30m -exec "$(CURDIR)/test/kernel.sh" \
+		-run 'Mapped|Limit|Queued|Pages|SocketsInACgroup|Reclaim|Removal|WithoutReading|OfTheTail|StartProduceStop' \
+		./netio ./internal/vfs ./test/broker
+
 race: ## unit tests under the race detector (needs a C compiler)
 	CGO_ENABLED=1 go test -race -count=1 -p $(JOBS) -timeout 20m ./...
 

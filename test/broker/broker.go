@@ -25,10 +25,13 @@ var built struct {
 	err  error
 }
 
-// Binary builds millrace once per test process and returns its path.
+// Binary builds millrace once per test process and returns its path. TESTED_PROGRAM names one that is built already.
 func Binary(t testing.TB) string {
 	t.Helper()
 	built.once.Do(func() {
+		if built.path = os.Getenv("TESTED_PROGRAM"); built.path != "" {
+			return
+		}
 		if built.dir, built.err = os.MkdirTemp("", "millrace-bin"); built.err == nil {
 			built.path, built.err = process.Build(context.Background(), built.dir, tags())
 		}
