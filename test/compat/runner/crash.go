@@ -97,7 +97,7 @@ func (t *tally) story(ctx context.Context) (err error) {
 		return func() (err error) { running[name], err = t.instance(name); return err }
 	}
 	for _, step := range []func() error{
-		start("one"), start("two"), t.more(ctx, 2000), t.typed(ctx),
+		start("one"), start("two"), t.more(ctx, 2000), t.joined(ctx, 500), t.typed(ctx),
 		func() error { running["one"].Kill(); return nil }, t.more(ctx, 4000),
 		t.restart(ctx), t.more(ctx, 4000),
 		func() error { running["two"].Kill(); return os.RemoveAll(t.states) },
@@ -200,6 +200,19 @@ func (t *tally) more(ctx context.Context, n int) func() error {
 		return t.await(ctx, func() string {
 			if t.seen < end {
 				return fmt.Sprintf("%d of %d counts have come out", t.seen, end)
+			}
+			return ""
+		})
+	}
+}
+
+// joined waits until so many pairs have come out. Counts may all be of one instance, while the other has the join and
+// is still starting: its stores would have nothing to restore.
+func (t *tally) joined(ctx context.Context, n int) func() error {
+	return func() error {
+		return t.await(ctx, func() string {
+			if len(t.join.got) < n {
+				return fmt.Sprintf("%d of %d pairs have come out", len(t.join.got), n)
 			}
 			return ""
 		})
