@@ -61,9 +61,14 @@ func (s *Set) unqueue(cn *Conn) {
 	}
 }
 
+// awaited says that somebody waits for a receive buffer, or a large frame for more of one.
+func (s *Set) awaited() bool { return s.crowd.queued > 0 || s.large.short }
+
 // givesWay says that a connection is between two frames, with a buffer that others wait for.
 func (s *Set) givesWay(cn *Conn) bool {
-	return s.crowd.queued > 0 && cn.in.buf != nil && cn.in.wr == cn.in.rd && !cn.guest.In()
+	in := &cn.in
+	return s.awaited() && in.buf != nil && in.wr == in.rd && !cn.guest.In() &&
+		(s.crowd.queued > 0 || in.buf.Mark == markLarge)
 }
 
 // giveWay has it queue when it has more.
@@ -75,7 +80,7 @@ func (s *Set) giveWay(cn *Conn) {
 
 // recall ends the receives of those who would give way.
 func (s *Set) recall() {
-	if s.crowd.queued == 0 || s.now < s.crowd.recall {
+	if !s.awaited() || s.now < s.crowd.recall {
 		return
 	}
 	s.crowd.recall = s.now + recallEach

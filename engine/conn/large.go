@@ -159,7 +159,10 @@ func (l *largeFrames) ample(s *Set) bool {
 // resume begins a turn's look at those that wait, in their order, as far as memory goes.
 func (l *largeFrames) resume(s *Set) {
 	l.taken, l.at, l.tried = 0, nil, nil
-	if l.waiting > 0 && (l.freed || s.now >= l.retry) {
+	if l.waiting == 0 {
+		l.short = false
+	} else if l.freed || s.now >= l.retry {
+		s.recall()
 		l.freed, l.retry, l.short = false, s.now+largeRetry, false
 		l.at = l.first
 	}

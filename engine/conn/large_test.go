@@ -3,6 +3,7 @@ package conn
 import (
 	"testing"
 
+	"millrace/internal/arena"
 	"millrace/protocol"
 )
 
@@ -36,5 +37,61 @@ func TestHeldUpIsNotSlow(t *testing.T) {
 	w.now += eldestStall
 	if check(); cn.open() {
 		t.Fatal("it may send nothing for longer")
+	}
+}
+
+// sendLarge has a new connection send a whole frame. Its request keeps the buffer, as a Produce does until it is stored.
+func (w *world) sendLarge(size int) (held *arena.Buf) {
+	k := w.connect(int32(len(w.order) + 1))
+	k.in = request(protocol.Produce, 1, "", size)
+	w.served = func(to Ref) { held = w.s.Hold(to) }
+	w.run()
+	return held
+}
+
+// No connection keeps a large buffer for a frame that may never come, while another one waits for that memory.
+func TestLargeBuffersGiveWay(t *testing.T) {
+	for _, earlier := range []int{4, 12} { // within what is ample, and beyond
+		w := newWorld(t, 64<<20)
+		var held []*arena.Buf
+		for range earlier {
+			held = append(held, w.sendLarge(1_500_000))
+		}
+		if w.sendLarge(int(w.s.FrameMax())-100) != nil {
+			t.Fatal("there was memory for all")
+		}
+		for _, b := range held {
+			w.s.Release(b)
+		}
+		for range 2 * recallEach / largeRetry {
+			w.now += largeRetry
+			w.run()
+		}
+		if len(w.asked) != earlier+1 {
+			t.Errorf("after %d others the largest frame still waits, with %d bytes held", earlier, w.s.large.held)
+		}
+	}
+}
+
+// Memory is not short any more when the last one who waited for it has gone: a pause within a frame is no fault then.
+func TestShortageEndsWithItsWaiters(t *testing.T) {
+	w := newWorld(t, 64<<20)
+	held := w.sendLarge(16 << 20)
+	w.sendLarge(20 << 20)
+	w.now += largeRetry
+	if w.run(); !w.s.large.short {
+		t.Fatal("there was memory for both")
+	}
+	w.s.HangUp(w.s.slots[1])
+	w.run()
+	w.s.Release(held)
+	k := w.connect(3)
+	k.in = request(protocol.Produce, 1, "", 1<<20)[:1<<19]
+	for range 5 {
+		w.run()
+		w.now += eldestStall
+	}
+	if k.ended {
+		t.Fatalf("closed: %v", w.notes)
 	}
 }

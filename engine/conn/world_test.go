@@ -32,6 +32,7 @@ type world struct {
 	echo   bool    // requests are answered at once
 	lends  bool    // sends without a copy are possible, and memory comes back a turn later
 
+	served  func(Ref) // is told of each request, if set
 	writers Writers
 }
 
@@ -143,6 +144,9 @@ func (w *world) turn(most int) (busy bool) {
 func (w *world) serve(cn *Conn) {
 	for f := w.s.TakeFrame(cn); f != nil; f = w.s.TakeFrame(cn) {
 		w.asked = append(w.asked, asked{f.To, f.Key, f.Correlation, f.Session})
+		if w.served != nil {
+			w.served(f.To)
+		}
 		if w.echo {
 			w.answer(len(w.asked)-1, 100)
 		}
