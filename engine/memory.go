@@ -32,6 +32,9 @@ func (c *Core) memoryShort() bool { return c.seen.short > 0 }
 // pinMax is how many bytes of the hot tail readers may hold on this core.
 func (c *Core) pinMax() int { return int(c.pool.Budget() / pinPart) }
 
+// pinScarce is from how many of them on they get less at a time, and nothing is lent to sends.
+func (c *Core) pinScarce() int { return c.pinMax() / 2 }
+
 // trimStep is how much memory a core gives back to the kernel at a time.
 const trimStep = 64 << 20
 

@@ -45,7 +45,7 @@ func (b *readTable) serve(c *Core, s *readSub) {
 		left, first, s.pinBlocked = 0, false, true
 	case b.pinned >= pins:
 		left, first, s.pinBlocked = min(left, smallAnswer), false, true
-	case b.pinned >= pins/2:
+	case b.pinned >= c.pinScarce():
 		left = min(left, pinnedPiece)
 	}
 	for i := range s.reads {
@@ -162,7 +162,7 @@ func (s *readSub) leaveOut(r *partitionRead, all []segment.Abort) {
 
 // deliverFetched sends a part that has been read home.
 func (c *Core) deliverFetched(s *readSub) {
-	s.bytes, s.scarce = 0, c.reads.pinned >= c.pinMax()/2
+	s.bytes, s.scarce = 0, c.reads.pinned >= c.pinScarce()
 	for i := range s.reads {
 		s.bytes += s.reads[i].bytes
 	}
@@ -267,7 +267,7 @@ func (b *readTable) unblocks(c *Core) clock.Instant {
 	switch {
 	case len(b.pinBlocked) == 0 || b.pinned >= c.pinMax():
 		return clock.Never
-	case b.pinned > c.pinMax()/2:
+	case b.pinned > c.pinScarce():
 		return max(b.unblocked+unblockPause, c.now.Mono)
 	}
 	return c.now.Mono

@@ -297,11 +297,3 @@ func shutdown(op *Op) int32 {
 	}
 	return result(unix.RawSyscall(unix.SYS_SHUTDOWN, uintptr(op.Fd), unix.SHUT_RDWR, 0))
 }
-
-// setNoDelay is inherited by accepted sockets, so that it is set once per listener.
-// A listener without it (a Unix socket) refuses, which is no matter.
-func setNoDelay(fd int32) {
-	one := int32(1)
-	_, _, _ = unix.RawSyscall6(unix.SYS_SETSOCKOPT, uintptr(fd), unix.IPPROTO_TCP,
-		unix.TCP_NODELAY, uintptr(unsafe.Pointer(&one)), unsafe.Sizeof(one), 0)
-}

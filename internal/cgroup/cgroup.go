@@ -28,8 +28,8 @@ func Read(root fs.FS) (l Limits) {
 		if cpus := g.cpus(); cpus > 0 && (l.CPUs == 0 || cpus < l.CPUs) {
 			l.CPUs = cpus
 		}
-		limit := g.memory()
-		l.Sockets = l.Sockets || limit != unlimited && g.text("memory.max", "memory.high") != ""
+		limit, sockets := g.memory()
+		l.Sockets = l.Sockets || sockets
 		switch {
 		case limit == unlimited:
 		case l.Memory == 0:
@@ -98,14 +98,18 @@ func (g group) cpus() float64 {
 	return float64(number(quota)) / float64(number(period))
 }
 
-func (g group) memory() int64 {
-	limit := int64(unlimited)
-	for _, text := range []string{g.text("memory.max", "memory.limit_in_bytes"), g.text("memory.high")} {
-		if n := number(text); n > 0 {
-			limit = min(limit, n)
+// memory is the group's limit, and whether sockets count against it.
+func (g group) memory() (limit int64, sockets bool) {
+	limit = unlimited
+	for _, name := range []string{"memory.max", "memory.high"} {
+		if n := number(g.text(name)); n > 0 {
+			limit, sockets = min(limit, n), true
 		}
 	}
-	return limit
+	if n := number(g.text("memory.limit_in_bytes")); n > 0 {
+		limit = min(limit, n)
+	}
+	return limit, sockets
 }
 
 func (g group) used() int64 {

@@ -28,10 +28,10 @@ var built struct {
 // Binary builds millrace once per test process and returns its path. TESTED_PROGRAM names one that is built already.
 func Binary(t testing.TB) string {
 	t.Helper()
+	if path := os.Getenv("TESTED_PROGRAM"); path != "" {
+		Use(path)
+	}
 	built.once.Do(func() {
-		if built.path = os.Getenv("TESTED_PROGRAM"); built.path != "" {
-			return
-		}
 		if built.dir, built.err = os.MkdirTemp("", "millrace-bin"); built.err == nil {
 			built.path, built.err = process.Build(context.Background(), built.dir, tags())
 		}
