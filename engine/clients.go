@@ -18,7 +18,7 @@ func (c *Core) newConns() *conn.Set {
 	return conn.New(conn.Core{
 		Pool: c.pool, Stats: &c.stats, Ops: &c.ops, Rules: &rules,
 		RequestMax: int64(c.cfg.RequestMaxBytes), IdleMillis: c.cfg.IdleMillis,
-		StallMillis: c.cfg.StallMillis, MemoryBytes: c.cfg.MemoryBytes, SocketsCount: c.cfg.SocketsCount,
+		StallMillis: c.cfg.StallMillis, MemoryBytes: c.cfg.MemoryBytes, Sockets: c.cfg.Sockets,
 		LoginTimeout: time.Duration(c.cfg.LoginMillis) * time.Millisecond,
 		Yield:        func(n int) bool { return c.shard != nil && c.shard.Yield(n) },
 		Short:        c.memoryShort,

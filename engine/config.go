@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/engine/authz"
+	"millrace/engine/conn"
 	"millrace/engine/sasl"
 	"millrace/internal/arena"
 	"millrace/internal/clock"
@@ -60,7 +61,6 @@ type Config struct {
 	Static     map[string]string // server properties as given, for DescribeConfigs
 
 	MemoryBytes     int64  // off-heap memory of all cores
-	SocketsCount    bool   // against a limit of the process's memory: what they hold is bounded then
 	CacheBytes      int64  // cache.bytes: written chunks kept for readers, all cores
 	JournalFile     int64  // bytes of one journal file
 	JournalDir      string // journal.dir: of the journal files; "": in DataDir
@@ -80,6 +80,7 @@ type Config struct {
 	NumPartitions       int32 // num.partitions
 	DeleteTopicEnable   bool  // delete.topic.enable
 
+	Sockets    conn.SocketLimits
 	Authorizer authz.Options
 
 	FetchMaxBytes       int32 // fetch.max.bytes

@@ -223,7 +223,8 @@ var startOnly = map[string]bool{
 	"broker.session.timeout.ms": true, "broker.heartbeat.interval.ms": true, "replica.selector.class": true,
 	"auto.leader.rebalance.enable": true, "leader.imbalance.check.interval.seconds": true,
 	"broker.rack": true, "advertised.listeners": true, "authorizer.class.name": true,
-	"listener.security.protocol.map": true, "controller.listener.names": true}
+	"listener.security.protocol.map": true, "controller.listener.names": true,
+	"socket.receive.buffer.bytes": true, "socket.send.buffer.bytes": true}
 
 // ofTLS reach the engine as Listener.TLS; cmd/millrace has the test that each is read.
 var ofTLS = strings.Fields(`keystore.type keystore.location keystore.password keystore.key keystore.certificate.chain

@@ -44,13 +44,14 @@ func (s settings) options() (*options, error) {
 	insecure := false
 	durability := "fsync"
 	c.Cores = defaultCores()
+	own := ownMemory()
 	steps := []func() error{
 		func() error { return boolean(s, setInsecure, &insecure) },
 		func() error { return s.cluster(c) },
 		func() error { return choice(s, setIO, &c.IO, "auto", "uring", "epoll") },
 		func() error { return choice(s, setDurability, &durability, "fsync", "write") },
 		func() error { return number(s, setCores, &c.Cores, 1, 1024) },
-		func() error { return s.memory(o) },
+		func() error { return s.memory(o, own.usable) },
 		func() error { return s.cache(c) },
 		func() error { return number(s, setColdRate, &c.ColdRate, 1e6, 100e9) },
 		func() error { return s.identity(c) },
@@ -59,6 +60,7 @@ func (s settings) options() (*options, error) {
 		func() error { return s.groups(&c.Groups) },
 		func() error { return number(s, setSeries, &o.series, 1, 1_000_000) },
 		func() error { return s.listen(o, insecure) },
+		func() error { return s.sockets(o, own.sockets) },
 		func() error { return s.logins(o, insecure) },
 		func() error { return s.peers(o) },
 		func() error { return s.tls(o) },
@@ -91,9 +93,9 @@ func (s settings) cluster(c *engine.Config) error {
 }
 
 // memory shares the host's, or takes what is given as long as every core can work with it.
-func (s settings) memory(o *options) error {
-	c, usable := &o.engine, usableMemory()
-	c.MemoryBytes, c.SocketsCount = defaultMemory(usable, c.Cores), socketsCount()
+func (s settings) memory(o *options, usable int64) error {
+	c := &o.engine
+	c.MemoryBytes = defaultMemory(usable, c.Cores)
 	if _, given := s[setMemory]; !given {
 		o.memoryFloor = memoryFloor(usable, c.Cores)
 		return checkMemory(usable, c.Cores)
@@ -103,6 +105,30 @@ func (s settings) memory(o *options) error {
 	}
 	if need := int64(c.Cores) * leastCore; c.MemoryBytes < need {
 		return s.refuse(setMemory, "at least %d for %d core(s)", need, c.Cores)
+	}
+	return nil
+}
+
+// sockets bounds their buffers where those count against a limit of the process's memory. Elsewhere the kernel sizes
+// them: the 100 KiB in Kafka's sample file would only slow clients down.
+func (s settings) sockets(o *options, count bool) error {
+	limits := &o.engine.Sockets
+	for _, side := range []struct {
+		name  string
+		bytes *int64
+	}{{"socket.receive.buffer.bytes", &limits.Receive}, {"socket.send.buffer.bytes", &limits.Send}} {
+		bytes := int64(100 << 10)
+		if err := number(s, side.name, &bytes, -1, math.MaxInt32); err != nil {
+			return err
+		}
+		if bytes == 0 {
+			return s.refuse(side.name, "want at least 1, or -1 to leave it to the system")
+		}
+		if _, given := s[side.name]; count {
+			*side.bytes = max(bytes, 0)
+		} else if given && bytes > 0 {
+			o.idle = append(o.idle, side.name)
+		}
 	}
 	return nil
 }

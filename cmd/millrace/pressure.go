@@ -29,6 +29,7 @@ type memory struct {
 	free     int64 // without taking anything from anybody
 	resident int64 // of this process, without files
 	mapped   int64 // addresses that it has
+	sockets  bool  // their buffers come out of what is usable
 }
 
 // allowed is how much off-heap memory the broker may have between floor and most.
@@ -44,7 +45,7 @@ func (h host) memory() (m memory, ok bool) {
 	info := h.table("proc/meminfo")
 	m.usable, m.free = info["MemTotal:"]<<10, info["MemAvailable:"]<<10
 	if l := cgroup.Read(h.files); l.Memory > 0 && l.Memory < m.usable {
-		m.usable, m.free = l.Memory, min(m.free, l.Free)
+		m.usable, m.free, m.sockets = l.Memory, min(m.free, l.Free), l.Sockets
 	}
 	statm := strings.Fields(h.text("proc/self/statm"))
 	if len(statm) > 1 {

@@ -132,7 +132,7 @@ func (r *runner) fit() error {
 	if n := runtime.NumCPU(); c.Cores > n {
 		r.log.Warn("more cores than processors: they wait for each other", "cores", c.Cores, "processors", n)
 	}
-	if usable := usableMemory(); c.MemoryBytes > usable {
+	if usable := ownMemory().usable; c.MemoryBytes > usable {
 		r.log.Warn("memory.bytes is more than this process may use: it may be killed for it",
 			"memory.bytes", c.MemoryBytes, "usable", usable)
 	}

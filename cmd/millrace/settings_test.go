@@ -251,8 +251,8 @@ func TestEverySettingReachesTheEngine(t *testing.T) {
 				continue
 			}
 			if n++; name == "listener.security.protocol.map" || name == "process.roles" ||
-				name == "controller.listener.names" {
-				break // TestListeners, TestImpossibleValues
+				name == "controller.listener.names" || strings.HasSuffix(name, ".buffer.bytes") {
+				break // TestListeners, TestImpossibleValues, TestSocketBuffers
 			}
 			if strings.HasPrefix(name, "ssl.") {
 				break // TestEverySettingReachesTLS
@@ -268,5 +268,31 @@ func TestEverySettingReachesTheEngine(t *testing.T) {
 	}
 	if n < 20 {
 		t.Errorf("only %d settings looked at", n)
+	}
+}
+
+func TestSocketBuffers(t *testing.T) {
+	const receive, send = "socket.receive.buffer.bytes", "socket.send.buffer.bytes"
+	for _, c := range []struct {
+		set           []string
+		count         bool
+		receive, send int64
+		idle          string
+	}{
+		{nil, true, 102400, 102400, ""},
+		{[]string{receive + "=4000000", send + "=-1"}, true, 4_000_000, 0, ""},
+		{[]string{receive + "=-1", send + "=102400"}, false, 0, 0, send},
+	} {
+		var o options
+		err := given(c.set...).sockets(&o, c.count)
+		got := o.engine.Sockets
+		if err != nil || got.Receive != c.receive || got.Send != c.send || strings.Join(o.idle, " ") != c.idle {
+			t.Errorf("%v, count %t: %+v, idle %v, %v", c.set, c.count, got, o.idle, err)
+		}
+	}
+	for _, wrong := range []string{receive + "=0", send + "=-2"} {
+		if _, err := given(wrong).options(); err == nil {
+			t.Errorf("%s is taken", wrong)
+		}
 	}
 }

@@ -6,12 +6,10 @@ import (
 	"runtime/debug"
 
 	"golang.org/x/sys/unix"
-
-	"millrace/internal/cgroup"
 )
 
-// usableMemory is what this process may use: the machine's, or less by a cgroup.
-func usableMemory() int64 {
+// ownMemory says what this process may use: the machine's, or less by a cgroup or ulimit.
+func ownMemory() memory {
 	m, ok := host{os.DirFS("/")}.memory()
 	if !ok {
 		m.usable = 1 << 30
@@ -20,11 +18,8 @@ func usableMemory() int64 {
 	if unix.Getrlimit(unix.RLIMIT_AS, &l) == nil && l.Cur < 1<<62 {
 		m.usable = min(m.usable, max(int64(l.Cur)-m.mapped, 0))
 	}
-	return m.usable
+	return m
 }
-
-// socketsCount says whether the buffers of sockets come out of that.
-func socketsCount() bool { return cgroup.Read(os.DirFS("/")).Sockets }
 
 // Shares of the usable memory, and how much of it a core should have to take a few of the
 // largest requests.
@@ -55,7 +50,7 @@ func memoryFloor(usable int64, cores int) int64 {
 // defaultCores leaves one processor to the kernel's network work, raft and the collector, and
 // takes no more than there is memory for. GOMAXPROCS knows a container's share of processors.
 func defaultCores() int {
-	return int(max(1, min(int64(runtime.GOMAXPROCS(0)-1), usableMemory()/(4*memoryShare*leastCore))))
+	return int(max(1, min(int64(runtime.GOMAXPROCS(0)-1), ownMemory().usable/(4*memoryShare*leastCore))))
 }
 
 // ballast is never touched, and lets so much more garbage gather between two collections: with a heap of a few
@@ -69,7 +64,7 @@ func tune(cores int) {
 	if n := cores + 2; runtime.GOMAXPROCS(0) < n {
 		runtime.GOMAXPROCS(n)
 	}
-	usable := usableMemory()
+	usable := ownMemory().usable
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(max(usable/heapShare, leastHeap))
 	}

@@ -136,8 +136,8 @@ func (s *Set) Adopt(n *Newcomer) {
 		in:      input{size: inputMin, piece: waitAllFrom},
 		due:     responses{ring: ring}, out: output{pieces: pieces},
 	}
-	if s.core.SocketsCount {
-		s.limitIntake(cn, receivedMost)
+	if s.core.Sockets.Receive > 0 {
+		s.limitIntake(cn, true)
 	}
 	if n.Unknown {
 		s.welcome(cn)

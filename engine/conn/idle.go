@@ -66,6 +66,7 @@ func (s *Set) checkConn(cn *Conn, span clock.Instant, short bool) (busy bool) {
 	if cn.paused&pausedByUs != 0 {
 		cn.lastUsed = s.now
 	}
+	s.checkIntake(cn)
 	if cn.large.listed {
 		busy = true
 		if s.pace(cn, span, short || s.large.short); !cn.open() {

@@ -202,8 +202,8 @@ func (s *Set) took(cn *Conn, n int) {
 	if cn.large.came += n; s.inWide(cn) {
 		s.wide.received(s.now, n)
 	}
-	if in.intake.limited {
-		s.tookLimited(cn, n)
+	if s.core.Sockets.Receive > 0 {
+		s.noteIntake(cn, n)
 	}
 	s.core.Stats.Copied.Received += uint64(n)
 	if cn.tls == nil {

@@ -8,9 +8,12 @@ import (
 
 // Where sockets count, those of the first busy connections may grow, as far as there is memory, and only they.
 func TestFewSocketsGrow(t *testing.T) {
+	const receivedMost = 50_000
 	for _, count := range []bool{true, false} {
 		w := newWorld(t, 2*growingShare*socketHolds)
-		w.s.core.SocketsCount, w.echo = count, true
+		if w.echo = true; count {
+			w.s.core.Sockets.Receive = receivedMost
+		}
 		send := func(who string, k *sock, size int, limited bool) {
 			k.in = request(protocol.Produce, 1, "", size)
 			if w.run(); (k.receivedMost == receivedMost) != (count && limited) {
@@ -23,12 +26,23 @@ func TestFewSocketsGrow(t *testing.T) {
 			w.now += 2 * quiet
 		}
 		send("the first", first, receivedMost, false)
-		send("the second", w.connect(4), receivedMost, false)
+		second := w.connect(4)
+		send("the second", second, receivedMost, false)
 		send("the third", third, receivedMost, true)
 		calm.ended = true
 		send("the third, after the calm one's end,", third, receivedMost, true)
 		first.ended = true
 		w.run()
 		send("the third, after the first one's end,", third, receivedMost, false)
+		fourth := w.connect(5)
+		for range calmAfter/(5*quiet) - 1 {
+			w.now += 5 * quiet
+			send("the second, which stays busy,", second, receivedMost, false)
+			send("the third, which has become calm,", third, 100, false)
+			send("the fourth", fourth, receivedMost, true)
+		}
+		w.now += 15 * quiet // idle checks may be ten seconds apart
+		send("the third, after a calm minute,", third, 100, true)
+		send("the fourth, in its place,", fourth, receivedMost, false)
 	}
 }

@@ -19,8 +19,6 @@ const (
 	pinnedShare = 2
 	// socketHolds is about what the buffers of both ends take, with Linux's defaults.
 	socketHolds = 8 << 20
-	// unsentMost is that little, about Kafka's socket.send.buffer.bytes.
-	unsentMost = 128 << 10
 	// lingerMost is how long the client of a connection that has ended may take for its last pages; lingerPause is
 	// how often that is looked at.
 	lingerMost, lingerPause = clock.Instant(30_000_000_000), clock.Instant(250_000_000)
@@ -33,7 +31,7 @@ type pins struct {
 	beyond bool          // what is lined up now would exceed the share, and goes as copies
 	until  clock.Instant // not 0: the connection has ended, but for these
 
-	large   bool // what is lined up now has more than unsentMost, and that is reckoned
+	large   bool // what is lined up now has more than SocketLimits.Send, and that is reckoned
 	limited bool // the socket takes no more than that
 }
 
@@ -44,7 +42,7 @@ func (s *Set) pin(cn *Conn, r *response) {
 	if r.windows > 0 && cn.tls == nil {
 		bytes = int64(min(r.windows, r.windows*socketHolds/r.size+1)) * vfs.PageWindow
 	}
-	if s.core.SocketsCount && r.size > unsentMost {
+	if most := s.core.Sockets.Send; most > 0 && int64(r.size) > most {
 		bytes, p.large = bytes+int64(min(r.size, socketHolds/2)), true
 	}
 	if bytes == 0 || p.beyond {
@@ -58,13 +56,13 @@ func (s *Set) pin(cn *Conn, r *response) {
 // limitUnsent tells the socket how much it may take of what is lined up, if that is another amount than before.
 func (s *Set) limitUnsent(cn *Conn) {
 	p := &cn.out.pins
-	limited := s.core.SocketsCount && (p.beyond || !p.large)
+	limited := s.core.Sockets.Send > 0 && (p.beyond || !p.large)
 	if limited == p.limited {
 		return
 	}
 	op := netio.Op{Kind: netio.OpLimitUnsent, Fd: cn.fd, Tag: tagNobody}
 	if p.limited = limited; limited {
-		op.Off = unsentMost
+		op.Off = s.core.Sockets.Send
 	}
 	s.op(op)
 }

@@ -91,7 +91,10 @@ func TestEndingWithoutReading(t *testing.T) {
 func TestSocketsThatCount(t *testing.T) {
 	for _, count := range []bool{true, false} {
 		w := newWorld(t, 20<<20) // for two full sockets and a half
-		w.s.core.SocketsCount = count
+		const unsentMost = 70_000
+		if count {
+			w.s.core.Sockets.Send = unsentMost
+		}
 		a, b, c := w.connect(1), w.connect(2), w.connect(3)
 		for i, step := range []struct {
 			k       *sock

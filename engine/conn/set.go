@@ -39,7 +39,7 @@ type Core struct {
 	StallMillis int64 // request.stall.ms
 	MemoryBytes int64 // memory.bytes, for the log
 
-	SocketsCount bool // their buffers, against a limit of the process's memory
+	Sockets SocketLimits
 
 	LoginTimeout time.Duration // connections.max.unauthenticated.ms
 
@@ -56,6 +56,13 @@ type Core struct {
 
 	WorkCrypto func(run func() any, then func(v any)) // on a helper
 	Secured    func(cn *Conn, last stage.Flight)      // a TLS handshake has ended, either way
+}
+
+// SocketLimits are the bytes that a socket may hold beyond the core's shares, for where they count against a limit of
+// the process's memory (I12). 0: as many as the kernel sees fit.
+type SocketLimits struct {
+	Receive int64 // socket.receive.buffer.bytes
+	Send    int64 // socket.send.buffer.bytes, of which what is on its way takes nothing
 }
 
 // Set is the connections of one core.
