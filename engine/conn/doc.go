@@ -29,4 +29,6 @@
 //	I11 Clients that stop reading keep only a bounded part of the page cache from the kernel (pinned.go).
 //	I12 Where sockets count against a limit of the process's memory, they hold a part of that, and beyond it about
 //	    100 KiB each way (pinned.go, intake.go).
+//	I13 Producers that send more than storage takes are read in turns, and what waits stays in their sockets
+//	    (backlog.go).
 package conn

@@ -73,7 +73,7 @@ func (s *Set) TakeFrame(cn *Conn) *Frame {
 		return nil
 	}
 	in.rd += int(4 + size)
-	in.frame, in.align.asked = int(4+size), false
+	in.frame, in.align.asked, in.called = int(4+size), false, false
 	in.proven = max(in.proven, in.frame)
 	return s.admit(cn, b[4:4+size:4+size])
 }
@@ -92,6 +92,7 @@ func (s *Set) partOfFrame(cn *Conn, b []byte, need int) {
 		return
 	}
 	if len(b) >= 4+minFrame && cn.phase == phaseOpen {
+		cn.in.producer = cn.in.producer || keyOf(b) == protocol.Produce && cn.gate == gateOpen
 		why := s.mustWait(cn, b)
 		if why == 0 && s.wide.parked >= parkedMax && s.isWide(keyOf(b), need) {
 			why = PauseMemory

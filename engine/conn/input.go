@@ -43,6 +43,7 @@ const (
 type input struct {
 	op       inputOp
 	producer bool // it has sent Produce: not read while storage is behind
+	called   bool // but for its next frame: it has had its turn in the backlog
 	queued   bool // it waits for a buffer, behind those who did before
 	small    int8 // receives in a row that were, up to smallFrom
 
@@ -51,6 +52,7 @@ type input struct {
 	size   int // of the next buffer
 	need   int // size of the frame at rd with its prefix, when known and incomplete
 	frame  int // size of the last frame
+	last   int // bytes of the last receive
 	proven int // size of the largest since the connection was quiet
 	piece  int // the most that one receive waits for
 	align  alignment
@@ -70,6 +72,9 @@ func (in *input) bytes() []byte {
 // answered with what there is.
 func (s *Set) Read(cn *Conn, behind bool) (ended bool) {
 	in := &cn.in
+	if in.align.aligned && in.wr == in.rd && in.op == opNone {
+		s.leaveAligned(cn) // before any pause: a buffer that a log has taken is in nobody's share
+	}
 	switch {
 	case !cn.open() || in.op != opNone || cn.paused != 0 || s.stopping:
 		if cn.paused&PauseBudget != 0 && cn.open() && in.op == opNone {
@@ -88,8 +93,7 @@ func (s *Set) Read(cn *Conn, behind bool) (ended bool) {
 	case s.givesWay(cn):
 		s.giveWay(cn)
 		return false
-	case in.producer && behind:
-		s.pause(cn, PauseStorage)
+	case in.producer && s.waitsForStorage(cn, behind):
 		return false
 	case !s.makeRoom(cn):
 		if cn.large.listed {
@@ -198,7 +202,7 @@ func (s *Set) took(cn *Conn, n int) {
 	if in.small = min(in.small+1, smallFrom); n > netio.SmallMost {
 		in.small = 0
 	}
-	cn.lastUsed = s.now
+	cn.lastUsed, in.last = s.now, n
 	if cn.large.came += n; s.inWide(cn) {
 		s.wide.received(s.now, n)
 	}
@@ -244,9 +248,7 @@ func (s *Set) awaitBytes(cn *Conn) (polls bool) {
 // makeRoom sees to a receive buffer with space behind wr.
 func (s *Set) makeRoom(cn *Conn) bool {
 	in := &cn.in
-	if in.align.aligned && in.wr == in.rd {
-		s.leaveAligned(cn)
-	} else if in.need >= s.core.AlignFrom && !in.align.asked {
+	if in.need >= s.core.AlignFrom && !in.align.asked {
 		s.align(cn)
 	}
 	have := in.wr - in.rd

@@ -44,7 +44,7 @@ func TestHeldUpIsNotSlow(t *testing.T) {
 func (w *world) sendLarge(size int) (held *arena.Buf) {
 	k := w.connect(int32(len(w.order) + 1))
 	k.in = request(protocol.Produce, 1, "", size)
-	w.served = func(to Ref) { held = w.s.Hold(to) }
+	w.served = func(f *Frame) { held = w.s.Hold(f.To) }
 	w.run()
 	return held
 }

@@ -9,7 +9,7 @@ import (
 
 // Pause is the set of reasons why a connection is not read. They come and go on their own; it
 // is read when there is none (Set.Read).
-type Pause uint8
+type Pause uint16
 
 // The reasons. While one of pausedServing lasts, what is here already is not served either.
 const (
@@ -18,13 +18,14 @@ const (
 	PauseMoving                    // a Produce waits for a partition that moves between cores
 	PauseBudget                    // it is muted for a quota
 	PauseStorage                   // it produces, and storage is behind
+	PauseBacklog                   // it produces much, and waits for its turn since storage was
 	PauseMemory                    // there is no memory for its next bytes
 	PauseLarge                     // nor, now, for the rest of its large frame
 	PauseWide                      // its next request is a wide one, and waits for its turn to be read or served
 
 	pausedServing = PauseOrder | PauseMany | PauseMoving | PauseBudget | PauseWide
 	pausedWaiting = PauseStorage | PauseMemory // those are in Set.waiting
-	pausedByUs    = pausedWaiting | PauseLarge | PauseBudget | PauseWide
+	pausedByUs    = pausedWaiting | PauseBacklog | PauseLarge | PauseBudget | PauseWide
 )
 
 // maxInFlight requests of a connection may wait for responses.

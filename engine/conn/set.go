@@ -93,6 +93,7 @@ type Set struct {
 	pinned    int64 // bytes of the kernel's memory that sockets may keep for answers
 	growing   int64 // sockets whose room for received bytes is left to the kernel, though it counts
 	crowd     crowd
+	backlog   backlog
 	large     largeFrames
 	wide      wideFrames
 	frame     Frame // that is being served
@@ -124,8 +125,9 @@ func (s *Set) Begin(now clock.Instant) {
 
 // Resume begins the part of a turn in which connections go on that were held up: those that
 // waited for memory or storage, when it is time to look at them, and large frames. Next is
-// then called until it has none.
-func (s *Set) Resume() {
+// then called until it has none. behind is as for Read.
+func (s *Set) Resume(behind bool) {
+	s.backlog.call(s, behind)
 	if len(s.waiting) > 0 && s.now >= s.retry {
 		s.retry = s.now + retryPause + clock.Instant(len(s.waiting))*retryEach
 		s.recall()
@@ -168,7 +170,7 @@ func (s *Set) Wakes() clock.Instant {
 	if len(s.waiting) > 0 {
 		next = min(next, s.retry)
 	}
-	return min(next, s.deadlines.Next(), s.slicer.wakes(s.now))
+	return min(next, s.backlog.wakes(), s.deadlines.Next(), s.slicer.wakes(s.now))
 }
 
 // Released are the tasks of responses that are out, or whose clients are gone. The list is
@@ -178,6 +180,9 @@ func (s *Set) Released() []any {
 	s.released = s.released[:0]
 	return done
 }
+
+// heldUp is how many connections are not read because memory or storage is short.
+func (s *Set) heldUp() int { return len(s.waiting) + s.backlog.line.Len() }
 
 // Figures is what a core's connections hold.
 type Figures struct {
@@ -192,7 +197,7 @@ type Figures struct {
 // Figures counts.
 func (s *Set) Figures() Figures {
 	f := Figures{
-		Live: s.live, Waiting: len(s.waiting), Received: s.received + s.sealed.Held(), Responses: s.responses,
+		Live: s.live, Waiting: s.heldUp(), Received: s.received + s.sealed.Held(), Responses: s.responses,
 		LargeWaiting: s.large.waiting, LargeBytes: s.large.held, Guests: s.guests.count, GuestBytes: s.guests.bytes,
 	}
 	for cn := s.large.first; cn != nil; cn = cn.large.next {

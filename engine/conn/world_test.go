@@ -32,7 +32,7 @@ type world struct {
 	echo   bool    // requests are answered at once
 	lends  bool    // sends without a copy are possible, and memory comes back a turn later
 
-	served  func(Ref) // is told of each request, if set
+	served  func(*Frame) // is told of each request, if set
 	writers Writers
 }
 
@@ -122,7 +122,7 @@ func (w *world) turn(most int) (busy bool) {
 	for _, k := range w.order {
 		busy = w.move(k, most) || busy
 	}
-	w.s.Resume()
+	w.s.Resume(w.behind)
 	for cn := w.s.Next(); cn != nil; cn = w.s.Next() {
 		w.serve(cn)
 	}
@@ -145,7 +145,7 @@ func (w *world) serve(cn *Conn) {
 	for f := w.s.TakeFrame(cn); f != nil; f = w.s.TakeFrame(cn) {
 		w.asked = append(w.asked, asked{f.To, f.Key, f.Correlation, f.Session})
 		if w.served != nil {
-			w.served(f.To)
+			w.served(f)
 		}
 		if w.echo {
 			w.answer(len(w.asked)-1, 100)
