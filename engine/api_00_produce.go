@@ -133,7 +133,7 @@ func (c *Core) admitSub(s *produceSub) {
 		return
 	}
 	c.holdRequest(s)
-	c.produces.hold = append(c.produces.hold, s)
+	c.produces.wait(c, s)
 }
 
 // holdRequest keeps the bytes of a request until it is answered. For other cores they are held already.

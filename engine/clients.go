@@ -141,7 +141,7 @@ func (c *Core) serve(cn *conn.Conn) {
 }
 
 // behind says that there is no room for more of what producers send.
-func (c *Core) behind() bool { return c.produces.held() || c.transforms.full(c) }
+func (c *Core) behind() bool { return c.produces.heldAt > 0 || c.transforms.full(c) }
 
 // serveWaiting serves the connections that were held up: by a request that has been answered,
 // by memory, or by storage.

@@ -90,6 +90,10 @@ const taskKeep = 16 << 10
 type produceTable struct {
 	free *produceTask
 	hold []*produceSub // wait until storage admits them; in order
+	// A core's producers are not read while requests of its own are held, on whichever core. If only the owner's were
+	// left unread, those of the others would keep its hold filled, and it would never read again.
+	heldOf []int // by home core: how many of hold
+	heldAt int   // how many cores hold some of this one's
 
 	flying [2]int // tasks that have begun, by age
 	age    uint8
@@ -97,7 +101,7 @@ type produceTable struct {
 	fence  func(c *Core)
 }
 
-func (b *produceTable) init() {}
+func (b *produceTable) init(cores int) { b.heldOf = make([]int, cores) }
 
 func (b *produceTable) take(cores, home int) *produceTask {
 	t := b.free
@@ -184,14 +188,28 @@ func (t *produceTask) answerMax() int {
 	return n
 }
 
-// held says whether appends wait: then producers are not read.
+// held says whether appends wait.
 func (b *produceTable) held() bool { return len(b.hold) > 0 }
+
+// wait puts a sub-request behind those.
+func (b *produceTable) wait(c *Core, s *produceSub) {
+	b.hold = append(b.hold, s)
+	if b.heldOf[s.home]++; b.heldOf[s.home] == 1 {
+		c.call(s.home, func(home *Core) { home.produces.heldAt++ })
+	}
+}
 
 // retry appends what storage admits now, in order.
 func (b *produceTable) retry(c *Core) {
 	n := 0
-	for n < len(b.hold) && c.appendSub(b.hold[n]) {
-		n++
+	for ; n < len(b.hold); n++ {
+		home := b.hold[n].home // once appended, it may be on its way there
+		if !c.appendSub(b.hold[n]) {
+			break
+		}
+		if b.heldOf[home]--; b.heldOf[home] == 0 {
+			c.call(home, func(home *Core) { home.produces.heldAt-- })
+		}
 	}
 	if n > 0 {
 		rest := copy(b.hold, b.hold[n:])

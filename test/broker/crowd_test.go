@@ -3,8 +3,10 @@ package broker
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -92,4 +94,31 @@ func (h *halting) Write(b []byte) (n int, err error) {
 	}
 	more, err := h.Conn.Write(b[n:])
 	return n + more, err
+}
+
+// Producers that send more than one partition takes are served alike, be their connection its core's or another's.
+func TestProducersOfAllCoresTakeTurns(t *testing.T) {
+	const producers, rounds = 80, 6
+	onEngines(t, func(t *testing.T, io string) {
+		p := Start(t, "", "--io", io, "--cores", "2")
+		createTopic(t, client(t, p), "hot", 1, nil)
+		req, turns := produceOne("hot", 900_000), make([]int, producers)
+		var answers atomic.Int32
+		var ended sync.WaitGroup
+		for i := range turns {
+			conn := wire.Over(p.Dial(t), time.Minute)
+			ended.Go(func() {
+				for ; answers.Load() < producers*rounds; answers.Add(1) {
+					if _, err := conn.Ask(req); err != nil {
+						t.Error(err)
+						return
+					}
+					turns[i]++
+				}
+			})
+		}
+		if ended.Wait(); slices.Min(turns) < rounds/2 {
+			t.Errorf("answers of each: %v", turns)
+		}
+	})
 }
