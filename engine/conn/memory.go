@@ -41,14 +41,14 @@ func (s *Set) Tight() bool {
 }
 
 // Buffer is memory for a response; nil when there is none: then the connection is closed.
-// Clients that ask and do not read get no more than a part of the memory.
+// Clients that ask and do not read get no more than a part of the memory, and a page each.
 func (s *Set) Buffer(cn *Conn, n int) *arena.Buf {
 	most := s.core.Pool.Budget() / responsePart
 	if n > smallResponse {
 		most /= 2
 	}
 	var b *arena.Buf
-	if s.responses == 0 || s.responses+int64(n) <= most {
+	if s.responses == 0 || s.responses+int64(n) <= most || n <= arena.MinSize && cn.due.all() == 1 {
 		b = s.memory(n)
 	}
 	if b == nil {
@@ -66,6 +66,23 @@ func (s *Set) memory(n int) *arena.Buf {
 		b = s.core.Pool.Get(n)
 	}
 	return b
+}
+
+// mayTake says whether n bytes more for what is received leave the pool's last part.
+func (s *Set) mayTake(n int) bool {
+	pool := s.core.Pool
+	if !pool.Leaves(n) {
+		s.core.Yield(arena.SizeFor(n) + pool.Last())
+	}
+	return pool.Leaves(n)
+}
+
+// inputMemory is memory for that.
+func (s *Set) inputMemory(n int) *arena.Buf {
+	if !s.mayTake(n) {
+		return nil
+	}
+	return s.core.Pool.Get(n)
 }
 
 // roomFor is how large the buffer of a connection should be now, of whose next frame have
@@ -101,7 +118,7 @@ func (s *Set) takeInput(cn *Conn, n, have int) *arena.Buf {
 			instead = int64(len(b.Mem))
 		}
 		if s.large.grants(s, cn, size-instead) {
-			b := s.memory(n)
+			b := s.inputMemory(n)
 			if b != nil {
 				b.Mark = markLarge
 				s.large.held += int64(len(b.Mem))
@@ -118,7 +135,7 @@ func (s *Set) takeInput(cn *Conn, n, have int) *arena.Buf {
 	if n = s.smallGrant(cn, n, have); n == 0 {
 		return nil
 	}
-	b := s.memory(n)
+	b := s.inputMemory(n)
 	if b != nil {
 		s.received += int64(len(b.Mem))
 	}
@@ -135,7 +152,7 @@ func (s *Set) growInput(cn *Conn, n int) bool {
 	if !s.large.grants(s, cn, more) {
 		return false
 	}
-	if !s.core.Pool.Grow(b, n) && (!s.core.Yield(int(more)) || !s.core.Pool.Grow(b, n)) {
+	if !s.mayTake(int(more)) || !s.core.Pool.Grow(b, n) {
 		s.large.short = true
 		return false
 	}

@@ -140,6 +140,14 @@ func (p *Pool) Calls() uint64 { return p.calls }
 // Budget is the most bytes that may be held.
 func (p *Pool) Budget() int64 { return p.budget }
 
+// Last is the part of the budget that those leave who can wait for memory: an answer cannot.
+func (p *Pool) Last() int { return int(p.budget / lastPart) }
+
+const lastPart = 32
+
+// Leaves says whether Get(n) would leave that.
+func (p *Pool) Leaves(n int) bool { return p.held+int64(SizeFor(n)+p.Last()) <= p.budget }
+
 // SetBudget changes it. What is held beyond the new one stays until it is released.
 func (p *Pool) SetBudget(n int64) { p.budget = n }
 

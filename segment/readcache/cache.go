@@ -109,8 +109,10 @@ func (c *Cache) memory(n int, begun bool) *arena.Buf {
 		return nil // the rest is in use
 	}
 	for {
-		if b := c.pool.Get(n); b != nil {
-			return b
+		if begun || c.pool.Leaves(n) {
+			if b := c.pool.Get(n); b != nil {
+				return b
+			}
 		}
 		if !c.evict() {
 			return nil
