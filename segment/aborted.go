@@ -82,7 +82,7 @@ func (rd *reader) searchAborts(a *abortSearch) {
 // abortsFound takes the job's answer.
 func (rd *reader) abortsFound(a *abortSearch, res abortsRead) {
 	g := a.seg
-	if res.rule != "" {
+	if res.rule != "" && !g.discarded() {
 		rd.log.Warn("a file is damaged or lost: aborted transactions are looked for in the log",
 			"err", manifest.Corrupt(g.path(partdir.Aborts), 0, res.rule))
 	}
@@ -93,7 +93,9 @@ func (rd *reader) abortsFound(a *abortSearch, res abortsRead) {
 		r.id, r.committed = a.result.ID, true
 		return
 	case res.err != nil:
-		rd.log.Error("aborted transactions cannot be read", "file", g.path(partdir.Aborts), "err", res.err)
+		if !g.discarded() {
+			rd.log.Error("aborted transactions cannot be read", "file", g.path(partdir.Aborts), "err", res.err)
+		}
 		rd.giveBack(a)
 		rd.results = append(rd.results,
 			Result{ID: a.result.ID, Code: protocol.KafkaStorageError, Offset: -1, Time: -1, Epoch: -1})

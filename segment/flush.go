@@ -238,7 +238,7 @@ func (s *Shard) prepared(g *seg, p preparedFile) {
 	}
 	if s.recovering && errors.Is(p.err, fs.ErrNotExist) {
 		g.absent = true // an entry that is yet to come says so, or finishLog refuses
-	} else if p.err != nil && !g.gone && !g.log.dropped {
+	} else if p.err != nil && !g.discarded() {
 		s.onLogError(g.log, "segment file "+g.path(partdir.Log), p.err)
 	}
 	if l := g.log; !l.dropped && l.flushedAbs < l.goalAbs { // though the segment may be gone

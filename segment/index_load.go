@@ -10,18 +10,21 @@ import (
 
 // loaded takes the index job's answer over.
 func (rd *reader) loaded(g *seg, res *beside.Loaded) {
+	if g.discarded() {
+		return
+	}
 	for _, err := range res.Broken {
 		rd.log.Warn("a file is damaged or lost: what stands beside the log is built anew from it",
 			"err", err, "log", partdir.FileName(g.base, partdir.Log))
 	}
-	if !g.gone && !g.log.dropped && g.side.Mended(res) {
+	if g.side.Mended(res) {
 		g.mends++
 	}
 }
 
 // mendTimes has a damaged .timeindex built anew.
 func (rd *reader) mendTimes(g *seg, rule string) {
-	if g.gone || g.log.dropped {
+	if g.discarded() {
 		return
 	}
 	news, now := g.side.Damaged(g.finished())
@@ -48,9 +51,11 @@ func (rd *reader) loadIndex(g *seg) {
 func (rd *reader) indexLoaded(g *seg, res beside.Loaded) {
 	g.loading = false
 	rd.loaded(g, &res)
-	if res.Err != nil {
+	switch {
+	case g.discarded():
+	case res.Err != nil:
 		rd.log.Error("index cannot be read", "file", g.path(partdir.Index), "err", res.Err)
-	} else if !g.gone && !g.log.dropped {
+	default:
 		t := res.Tables
 		rd.keepIndex(g, &t)
 	}

@@ -169,6 +169,9 @@ func (rd *reader) reads(l *Log) bool {
 		if f, ok := job.arg.(*finding); ok && f.log == l {
 			return true
 		}
+		if a, ok := job.arg.(*abortSearch); ok && a.log == l {
+			return true
+		}
 	}
 	return false
 }

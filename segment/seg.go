@@ -148,6 +148,9 @@ func (g *seg) extent() beside.Log {
 
 func (g *seg) sideReader() beside.Reader { return g.side.Reader(g.log.dir(), g.extent()) }
 
+// discarded says that its files are deleted, or about to be: what a job finds of them then is no damage.
+func (g *seg) discarded() bool { return g.gone || g.log.dropped }
+
 // path is the segment's file with one of Kafka's endings.
 func (g *seg) path(ending string) string { return partdir.File(g.log.dir(), g.base, ending) }
 

@@ -1,7 +1,9 @@
 package segment
 
 import (
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 
 	"millrace/protocol"
@@ -169,4 +171,48 @@ func TestAborted(t *testing.T) {
 	if cold < 100 {
 		t.Fatalf("%d reads came from files", cold)
 	}
+}
+
+// While a job reads a .txnindex its log cannot leave the core. It can be deleted: then no damage is told.
+func TestAbortSearchUnderWay(t *testing.T) {
+	w := newTxnWorld(t, 1)
+	for range 300 {
+		w.add()
+		w.settle()
+	}
+	w.stop()
+	w.open()
+	l := w.log(w.tp)
+	s := homeOf(l)
+	var told strings.Builder
+	s.o.Log = slog.New(slog.NewTextHandler(&told, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	searches := func() (is bool) {
+		for job := range s.rd.jobs.All {
+			_, it := job.arg.(*abortSearch)
+			is = is || it
+		}
+		return is
+	}
+	id := s.Read(l, 0, l.marks.LastStable, 1<<20, true)
+	for turns := 0; !searches(); turns++ {
+		if w.perform(len(w.waiting)); turns > 100 {
+			t.Fatal("no file is asked")
+		}
+		w.turn()
+	}
+	for _, g := range l.segs { // as retention does: the batches of the answer then keep nothing
+		s.rd.forget(g)
+	}
+	if !s.rd.reads(l) {
+		t.Error("it may move")
+	}
+	job := w.waiting
+	w.waiting = nil
+	s.Drop(l)
+	w.settle()
+	w.waiting = job
+	if w.take(s, w.await(s, id)); told.Len() > 0 {
+		t.Error(told.String())
+	}
+	w.stop()
 }

@@ -80,7 +80,7 @@ func (s *Shard) verified(bad []missingFile) {
 	s.verify.running = false
 	for _, m := range bad {
 		g := m.seg
-		if g.gone || g.log.dropped || g.written < m.size {
+		if g.discarded() || g.written < m.size {
 			continue
 		}
 		if manifest.Damaged(m.err) {
