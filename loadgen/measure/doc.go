@@ -16,7 +16,7 @@
 //	    hands its counters and histograms over and goes on with an empty set.
 //	M2  Counters count what happened within the measurement, by the time at which it happened.
 //	    Latencies count what was due within it, however late its answer came: a stall at the end
-//	    of a run is in them whole.
+//	    of a run is in them whole. So is one that lasts from before it to its end.
 //	M3  The histograms of a run are the sums of those of its intervals: what the drain brings
 //	    belongs to the last interval.
 //	M4  A run whose generator fell behind its own schedule is void, and its result says why.

@@ -99,6 +99,20 @@ func TestIntervalsAreTheWhole(t *testing.T) {
 	}
 }
 
+// A request of the warm-up that is not answered in all the measurement shows in its latencies.
+func TestStarvedFromTheWarmup(t *testing.T) {
+	m := New(Options{Warmup: 20 * time.Millisecond, Duration: 50 * time.Millisecond, Interval: 50 * time.Millisecond})
+	r := m.Recorder(Response)
+	m.Begin()
+	drive(m, r, func(int64) {})
+	r.Record(Response, m.Started(), m.End()-1)
+	r.Record(Response, m.Started(), m.End())
+	r.Close()
+	if got := m.Result().Latencies[result.Response]; got.Count != 1 || got.Max < 70_000 {
+		t.Errorf("%d latencies, up to %.0f µs", got.Count, got.Max)
+	}
+}
+
 // Answers of the drain are in the run and in its last interval; its counters are not.
 func TestDrain(t *testing.T) {
 	m := New(Options{Duration: 100 * time.Millisecond, Interval: 50 * time.Millisecond})

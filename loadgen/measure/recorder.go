@@ -139,9 +139,10 @@ func (r *Recorder) Turn(now int64) {
 }
 
 // Record notes a latency that began and ended at these moments. What was due before the
-// measurement and ends within it belongs to neither.
+// measurement and ends within it belongs to neither; what outlasts it is counted, or a connection
+// that gets no answer in all that time would not show.
 func (r *Recorder) Record(k Kind, from, to int64) {
-	if from < r.m.start && to >= r.m.start {
+	if from < r.m.start && to >= r.m.start && to < r.m.end.Load() {
 		return
 	}
 	took := min(max(to-from, result.Lowest), result.Highest)
