@@ -44,6 +44,7 @@ var experiments = map[string]experiment{
 	"steady": {title: "Produce and fetch after more was written than the machine has memory", short: true, steady: true,
 		loads: steadyLoads},
 	"fresh":      {title: "Produce and fetch from a fresh start", short: true, loads: freshLoads},
+	"overload":   {title: "More producers than storage keeps up with", short: true, loads: overloadShort},
 	"memory":     {title: "Fresh and steady memory", short: true, loads: (*brokers).memoryLoads},
 	"partitions": {title: "Many partitions", short: true, loads: (*brokers).partitionLoads},
 	"groups":     {title: "Groups of many members, and commits", short: true, loads: (*brokers).groupLoads},

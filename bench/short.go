@@ -57,6 +57,16 @@ func produceShort(b *brokers) []*record.Load {
 	}
 }
 
+// overloadShort has more producers than storage keeps up with: p99 is near the median where they take turns.
+func overloadShort(*brokers) []*record.Load {
+	asked := []record.Asked{goal(record.Bytes), goal(record.P50), goal(record.P99), goal(record.Resident),
+		goal(record.CPUPerGB)}
+	return []*record.Load{
+		short("many-large", "1 KB × 900 per batch, 500 × 1 in flight", builds, asked...),
+		short("many-small", "1 KB × 16 per batch, 2 000 × 5 in flight", builds, asked...),
+	}
+}
+
 // largeGoal is a sixth of Kafka's cost where that is over 3 CPU-s/GB, and 1/3.5 where it is under 1.5: the kernel's
 // copy from the socket is most of ours on any host. In between it is in proportion.
 func largeGoal() record.Asked {

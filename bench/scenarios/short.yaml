@@ -13,6 +13,11 @@ loads:
      size: 1024, max-bytes: 8GB}
   - {name: half, mode: produce, topic: short, create: true, delete: true, connections: 4, in-flight: 64, batch: 64,
      rate: 50% of batch}
+  # Far more in flight than storage takes at a time.
+  - {name: many-large, mode: produce, topic: short, create: true, delete: true, connections: 500, in-flight: 1,
+     batch: 900, size: 1000, warmup: 2s}
+  - {name: many-small, mode: produce, topic: short, create: true, delete: true, connections: 2000, in-flight: 5,
+     batch: 16, size: 1000, warmup: 2s}
   - {name: spread, mode: produce, topic: spread, create: true, connections: 4, in-flight: 32, batch: 64}
   - {name: lz4, mode: produce, topic: short, create: true, delete: true, connections: 4, in-flight: 8, batch: 64,
      codec: lz4, random-bytes: 0.3}
