@@ -37,7 +37,7 @@ func (s *Set) FrameMax() int64 { return min(s.core.RequestMax, s.core.Pool.Budge
 // Tight says whether connections wait for memory, or responses hold half of what large ones may
 // have.
 func (s *Set) Tight() bool {
-	return s.heldUp() > 0 || s.responses > s.core.Pool.Budget()/responsePart/4
+	return len(s.waiting) > 0 || s.responses > s.core.Pool.Budget()/responsePart/4
 }
 
 // Buffer is memory for a response; nil when there is none: then the connection is closed.

@@ -181,9 +181,6 @@ func (s *Set) Released() []any {
 	return done
 }
 
-// heldUp is how many connections are not read because memory or storage is short.
-func (s *Set) heldUp() int { return len(s.waiting) + s.backlog.line.Len() }
-
 // Figures is what a core's connections hold.
 type Figures struct {
 	Live, Waiting       int   // connections; those that are not read because memory or storage is short
@@ -197,7 +194,8 @@ type Figures struct {
 // Figures counts.
 func (s *Set) Figures() Figures {
 	f := Figures{
-		Live: s.live, Waiting: s.heldUp(), Received: s.received + s.sealed.Held(), Responses: s.responses,
+		Live: s.live, Waiting: len(s.waiting) + s.backlog.line.Len(),
+		Received: s.received + s.sealed.Held(), Responses: s.responses,
 		LargeWaiting: s.large.waiting, LargeBytes: s.large.held, Guests: s.guests.count, GuestBytes: s.guests.bytes,
 	}
 	for cn := s.large.first; cn != nil; cn = cn.large.next {
