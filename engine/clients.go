@@ -129,7 +129,7 @@ func (c *Core) serve(cn *conn.Conn) {
 		}
 		apis[f.Key].serve(c, f)
 	}
-	if c.net.Read(cn, c.behind()) || cn.Expired() {
+	if c.net.Read(cn, c.produces.behind()) || cn.Expired() {
 		// The client sends no more. A fetch does not wait for more either, since most such
 		// clients are gone. Nor may it bring what is written after the end of its session.
 		for _, rq := range cn.Requests() {
@@ -140,16 +140,13 @@ func (c *Core) serve(cn *conn.Conn) {
 	}
 }
 
-// behind says that there is no room for more of what producers send.
-func (c *Core) behind() bool { return c.produces.heldAt > 0 || c.transforms.full(c) }
-
 // serveWaiting serves the connections that were held up: by a request that has been answered,
 // by memory, or by storage.
 func (c *Core) serveWaiting() {
 	for n := c.net.Due(); n != nil; n = c.net.Due() {
 		c.spread(n)
 	}
-	c.net.Resume(c.behind())
+	c.net.Resume(c.produces.behind())
 	for cn := c.net.Next(); cn != nil; cn = c.net.Next() {
 		c.serve(cn)
 	}

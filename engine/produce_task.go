@@ -191,7 +191,10 @@ func (t *produceTask) answerMax() int {
 // held says whether appends wait.
 func (b *produceTable) held() bool { return len(b.hold) > 0 }
 
-// wait puts a sub-request behind those.
+// behind says that some core's storage or helpers have no room for what this one's producers have sent.
+func (b *produceTable) behind() bool { return b.heldAt > 0 }
+
+// wait puts a sub-request at the end of hold.
 func (b *produceTable) wait(c *Core, s *produceSub) {
 	b.hold = append(b.hold, s)
 	if b.heldOf[s.home]++; b.heldOf[s.home] == 1 {
