@@ -8,11 +8,8 @@ import (
 	"millrace/segment/partdir"
 )
 
-// loaded takes the index job's answer over.
+// loaded takes the index job's answer over, for a segment that is still there.
 func (rd *reader) loaded(g *seg, res *beside.Loaded) {
-	if g.discarded() {
-		return
-	}
 	for _, err := range res.Broken {
 		rd.log.Warn("a file is damaged or lost: what stands beside the log is built anew from it",
 			"err", err, "log", partdir.FileName(g.base, partdir.Log))
@@ -20,6 +17,12 @@ func (rd *reader) loaded(g *seg, res *beside.Loaded) {
 	if g.side.Mended(res) {
 		g.mends++
 	}
+	if res.Err != nil {
+		rd.log.Error("index cannot be read", "file", g.path(partdir.Index), "err", res.Err)
+		return
+	}
+	t := res.Tables
+	rd.keepIndex(g, &t)
 }
 
 // mendTimes has a damaged .timeindex built anew.
@@ -50,14 +53,8 @@ func (rd *reader) loadIndex(g *seg) {
 
 func (rd *reader) indexLoaded(g *seg, res beside.Loaded) {
 	g.loading = false
-	rd.loaded(g, &res)
-	switch {
-	case g.discarded():
-	case res.Err != nil:
-		rd.log.Error("index cannot be read", "file", g.path(partdir.Index), "err", res.Err)
-	default:
-		t := res.Tables
-		rd.keepIndex(g, &t)
+	if !g.discarded() {
+		rd.loaded(g, &res)
 	}
 	code := protocol.None
 	if res.Err != nil && !vfs.NoSpace(res.Err) {
