@@ -251,8 +251,11 @@ func TestEverySettingReachesTheEngine(t *testing.T) {
 				continue
 			}
 			if n++; name == "listener.security.protocol.map" || name == "process.roles" ||
-				name == "controller.listener.names" || strings.HasSuffix(name, ".buffer.bytes") {
-				break // TestListeners, TestImpossibleValues, TestSocketBuffers
+				name == "controller.listener.names" {
+				break // TestListeners, TestImpossibleValues
+			}
+			if name == "socket.receive.buffer.bytes" || name == "socket.send.buffer.bytes" {
+				break // TestSocketBuffers: they act only under a limit of cgroup v2
 			}
 			if strings.HasPrefix(name, "ssl.") {
 				break // TestEverySettingReachesTLS
