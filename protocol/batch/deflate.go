@@ -4,10 +4,11 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/snappy"
+	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 )
@@ -27,10 +28,13 @@ func deflate(dst, plain []byte, c Codec, level int) ([]byte, error) {
 	case None:
 		return append(dst, plain...), nil
 	case Gzip:
-		w, err := gzip.NewWriterLevel(&out, gzipLevel(level))
-		if err != nil {
-			return nil, fmt.Errorf("batch: gzip: %w", err)
+		pool := &gzipWriters[gzipLevel(level)-gzip.DefaultCompression]
+		w, _ := pool.Get().(*gzip.Writer)
+		if w == nil {
+			w, _ = gzip.NewWriterLevel(nil, gzipLevel(level)) // only a wrong level fails
 		}
+		defer pool.Put(w)
+		w.Reset(&out)
 		return finish(&out, w, plain)
 	case Snappy:
 		return deflateSnappy(dst, plain), nil
@@ -83,16 +87,19 @@ func deflateSnappy(dst, plain []byte) []byte {
 	dst = append(dst, xerial...)
 	dst = binary.BigEndian.AppendUint32(dst, 1) // version
 	dst = binary.BigEndian.AppendUint32(dst, 1) // lowest compatible version
-	var block []byte
 	for len(plain) > 0 {
 		n := min(len(plain), snappyBlock)
-		block = snappy.Encode(block[:cap(block)], plain[:n])
+		dst = slices.Grow(dst, 4+s2.MaxEncodedLen(n))
+		block := s2.EncodeSnappy(dst[len(dst)+4:cap(dst)], plain[:n]) // snappy.Encode searches twice as long
 		dst = binary.BigEndian.AppendUint32(dst, uint32(len(block)))
-		dst = append(dst, block...)
+		dst = dst[:len(dst)+len(block)]
 		plain = plain[n:]
 	}
 	return dst
 }
+
+// gzipWriters keeps writers, whose tables take most of a megabyte, by level.
+var gzipWriters [gzip.BestCompression - gzip.DefaultCompression + 1]sync.Pool
 
 func gzipLevel(level int) int {
 	if level < 1 || level > 9 {
@@ -101,10 +108,13 @@ func gzipLevel(level int) int {
 	return level
 }
 
-// lz4Level maps lz4's 1–17: below 3 it is the fast method, and 3 and above are the
-// high-compression method, of which Go's codec has the levels up to 9.
+// lz4Default is the default of compression.lz4.level.
+const lz4Default = 9
+
+// lz4Level maps lz4's 1–17. In Kafka the default stands for the fast method, and every other level for the
+// high-compression method (Lz4BlockOutputStream, 4.3.1), of which Go's codec has the levels up to 9.
 func lz4Level(level int) lz4.CompressionLevel {
-	if level < 3 {
+	if level < 1 || level == lz4Default {
 		return lz4.Fast
 	}
 	return lz4.Level1 << (min(level, 9) - 1)

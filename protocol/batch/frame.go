@@ -137,8 +137,8 @@ func frameLZ4(b []byte) (most int64, whole bool) {
 		return 0, false
 	}
 	flags, at, behind, sum := b[4], 7, 0, 0
-	if flags&0x08 != 0 {
-		at += 8 // size of the content
+	if flags&lz4HasSize != 0 {
+		at += 8
 	}
 	if flags&0x01 != 0 {
 		at += 4 // dictionary
@@ -146,8 +146,8 @@ func frameLZ4(b []byte) (most int64, whole bool) {
 	if flags&0x10 != 0 {
 		sum = 4 // of each block
 	}
-	if flags&0x04 != 0 {
-		behind = 4 // sum of the content
+	if flags&lz4ContentSum != 0 {
+		behind = 4
 	}
 	for at+4 <= len(b) {
 		n := int(binary.LittleEndian.Uint32(b[at:]))

@@ -50,22 +50,43 @@ func (v View) Inflate(dst []byte, limit int) ([]byte, error) {
 		}
 		return src, nil
 	case Gzip:
-		r, err := gzip.NewReader(bytes.NewReader(src))
-		if err != nil {
-			return nil, fmt.Errorf("%w: gzip: %w", ErrInflate, err)
-		}
-		defer r.Close()
-		return readAll(dst[:0], r, limit)
+		return inflateGzip(dst[:0], src, limit)
 	case Snappy:
 		return inflateSnappy(dst[:0], src, limit)
 	case LZ4:
-		r := lz4.NewReader(bytes.NewReader(src))
-		defer r.Reset(nil) // its blocks go back to the library's pool
-		return readAll(dst[:0], r, limit)
+		if plain, ok := usualLZ4(dst[:0:min(cap(dst), limit, UsualInflated)], src); ok {
+			return dst[:len(plain)], nil
+		}
+		return inflateLZ4(dst[:0], src, limit)
 	case Zstd:
 		return inflateZstd(dst[:0], src, limit)
 	}
 	return nil, ErrCodec
+}
+
+// gzipReader has a window and tables of about 50 KiB: more than most batches.
+type gzipReader struct {
+	gzip.Reader
+	src bytes.Reader
+}
+
+var gzipReaders = sync.Pool{New: func() any { return new(gzipReader) }}
+
+func inflateGzip(dst, src []byte, limit int) ([]byte, error) {
+	r := gzipReaders.Get().(*gzipReader)
+	defer gzipReaders.Put(r)
+	r.src.Reset(src)
+	defer r.src.Reset(nil)
+	if err := r.Reset(&r.src); err != nil {
+		return nil, fmt.Errorf("%w: gzip: %w", ErrInflate, err)
+	}
+	return readAll(dst, r, limit)
+}
+
+func inflateLZ4(dst, src []byte, limit int) ([]byte, error) {
+	r := lz4.NewReader(bytes.NewReader(src))
+	defer r.Reset(nil) // its blocks go back to the library's pool
+	return readAll(dst, r, limit)
 }
 
 // readAll appends all of r to dst, growing by what really arrives.
@@ -137,10 +158,7 @@ func appendSnappy(dst, src []byte, limit int) ([]byte, error) {
 		dst = grown
 	}
 	out, err := snappy.Decode(dst[at:at+n:at+n], src)
-	if err != nil {
-		return nil, fmt.Errorf("%w: snappy: %w", ErrInflate, err)
-	}
-	if len(out) != n {
+	if err != nil || len(out) != n {
 		return nil, ErrInflate
 	}
 	return dst[:at+n], nil

@@ -29,6 +29,14 @@ func Inspect(v View, l *Limits, limit int) (protocol.Code, []RecordFault) {
 	if err != nil {
 		return inflateCode(err), nil
 	}
+	if l.pass(v, plain) {
+		return protocol.None, nil
+	}
+	return l.explain(v, plain)
+}
+
+// explain is the slow way of pass, which also says what is wrong.
+func (l *Limits) explain(v View, plain []byte) (protocol.Code, []RecordFault) {
 	var faults []RecordFault
 	code := protocol.None
 	greatest, bad := checkRecords(v, plain, func(r *Record) {

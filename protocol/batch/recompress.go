@@ -2,6 +2,7 @@ package batch
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"millrace/protocol"
 )
@@ -17,18 +18,21 @@ func Recompress(v View, to Codec, level, limit int) (View, protocol.Code) {
 	if err != nil {
 		return nil, inflateCode(err)
 	}
-	greatest, code := checkRecords(v, plain, nil)
+	greatest, code := greatestTime(v, plain)
 	if code != protocol.None {
 		return nil, code
 	}
-	out := make([]byte, HeaderSize, HeaderSize+min(len(plain), UsualInflated))
-	copy(out, v[:HeaderSize])
-	out, err = deflate(out, plain, to, level)
+	room := smallBuffers.Get().(*[UsualInflated + 1]byte)
+	defer smallBuffers.Put(room)
+	out, err := deflate(append(room[:0], v[:HeaderSize]...), plain, to, level)
 	if err != nil {
 		return nil, protocol.UnsupportedCompressionType
 	}
 	if int64(len(out))-LogOverhead > 1<<31-1 {
 		return nil, protocol.MessageTooLarge
+	}
+	if &out[0] == &room[0] {
+		out = slices.Clone(out)
 	}
 	w := View(out)
 	binary.BigEndian.PutUint32(w[posLength:], uint32(len(w)-LogOverhead))
@@ -38,4 +42,13 @@ func Recompress(v View, to Codec, level, limit int) (View, protocol.Code) {
 	}
 	w.rehash()
 	return w, protocol.None
+}
+
+// greatestTime is checkRecords, by the quicker walk where the times do not wrap around.
+func greatestTime(v View, plain []byte) (int64, protocol.Code) {
+	s, ok := walk(plain, v.Count())
+	if first := v.BaseTimestamp(); ok && first >= 0 && s.earliest >= 0 && first+s.latest >= 0 && !v.IsLogAppendTime() {
+		return first + s.latest, protocol.None
+	}
+	return checkRecords(v, plain, nil)
 }

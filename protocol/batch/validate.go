@@ -75,21 +75,52 @@ func Validate(v View, l *Limits) (code protocol.Code, closer bool) {
 	if !plain {
 		return protocol.None, l.Level == LevelFull || l.Compacted || !l.plausible(v)
 	}
-	s, ok := walk(v.RecordBytes(), v.Count())
+	return protocol.None, !l.pass(v, v.RecordBytes())
+}
+
+// Glance is Inspect for a core, of batches in LZ4 or snappy: those take a time in proportion to their bytes, and no
+// memory but room, to inflate. It says whether the batch is good, and how much of room was needed to tell. Of one that
+// is not, or has another codec, or needs more room, Inspect decides.
+//
+//hot:noalloc
+func Glance(v View, l *Limits, room []byte) (good bool, used int) {
+	src, dst := v.RecordBytes(), room[:0:len(room)]
+	if len(src) > len(room) {
+		return false, 0
+	}
+	switch v.Codec() {
+	case LZ4:
+		dst, good = usualLZ4(dst, src)
+	case Snappy:
+		var err error
+		dst, err = inflateSnappy(dst, src, len(room))
+		good = err == nil
+	default:
+		return false, 0
+	}
+	if !good {
+		return false, len(room)
+	}
+	return l.pass(v, dst), max(len(dst), len(src))
+}
+
+// pass says whether a batch's records, without compression, are good beyond doubt. Then it sets their greatest time.
+func (l *Limits) pass(v View, plain []byte) bool {
+	s, ok := walk(plain, v.Count())
 	if !ok || l.Compacted && s.keyless {
-		return protocol.None, true
+		return false
 	}
 	if l.LogAppendTime {
-		return protocol.None, false
+		return true
 	}
 	first := v.BaseTimestamp()
 	greatest, least := first+s.latest, first+s.earliest
-	none := first == NoTimestamp && greatest == least
-	if !none && (least < 0 || greatest < first || !l.fits(greatest) || !l.fits(least)) {
-		return protocol.None, true
+	none := first == NoTimestamp && s.latest == 0 && s.earliest == 0
+	if !none && (first < 0 || least < 0 || greatest < first || !l.fits(greatest) || !l.fits(least)) {
+		return false
 	}
 	v.setMaxTimestamp(greatest)
-	return protocol.None, false
+	return true
 }
 
 // header checks what the header says of itself.

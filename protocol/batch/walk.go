@@ -1,6 +1,9 @@
 package batch
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math"
+)
 
 // minRecord is the smallest record: a byte each for length, attributes, timestamp,
 // offset, no key, no value, no headers.
@@ -30,6 +33,7 @@ func walk(b []byte, count int32) (s span, ok bool) {
 		return s, false
 	}
 	at, misses := 0, 0
+	s.earliest, s.latest = math.MaxInt64, math.MinInt64
 	for i := uint(0); i < uint(count); i++ {
 		end, time, keyless := walkShort(b, at, i)
 		if end == 0 {

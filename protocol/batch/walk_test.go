@@ -14,6 +14,9 @@ func walkSlowly(b []byte, count int32) (s span, ok bool) {
 		if end == 0 {
 			return span{}, false
 		}
+		if at == 0 {
+			s.earliest, s.latest = time, time
+		}
 		s, at = span{min(s.earliest, time), max(s.latest, time), s.keyless || keyless}, end
 	}
 	return s, at == len(b)
