@@ -1,7 +1,6 @@
 package conn
 
 import (
-	"millrace/internal/arena"
 	"millrace/internal/clock"
 	"millrace/internal/queue"
 )
@@ -17,7 +16,7 @@ const (
 	// with at most: its length is only its client's word.
 	callRate, callMost = 4, 4 << 20
 	// swollenFrom is how much memory large frames hold when producers queue though storage has room, as in a first
-	// rush, and give their empty buffers up meanwhile: those that the pool has ready again, not mappings of their own.
+	// rush, and give their empty buffers up meanwhile. The pool keeps as much for those who are called.
 	swollenFrom = 64 << 20
 )
 
@@ -43,7 +42,7 @@ func (s *Set) waitsForStorage(cn *Conn, behind bool) bool {
 		}
 		return behind
 	}
-	if b := in.buf; swollen && in.wr == in.rd && b != nil && b.Mark == markLarge && len(b.Mem) <= arena.MaxSize {
+	if b := in.buf; swollen && in.wr == in.rd && b != nil && b.Mark == markLarge {
 		s.dropInput(cn)
 	}
 	s.pause(cn, PauseBacklog)
@@ -61,6 +60,9 @@ func (b *backlog) call(s *Set, behind bool) {
 			s.resume(cn, PauseBacklog)
 			s.serveSoon(cn)
 		}
+	}
+	if s.core.Pool.Keep(0); b.line.Len() > 0 {
+		s.core.Pool.Keep(swollenFrom)
 	}
 }
 

@@ -46,14 +46,15 @@ func overloaded(t *testing.T, producers, size int) (w *world, order *[]int32, dr
 
 // All producers are served about as often, and most of them wait without memory.
 func TestProducersTakeTurns(t *testing.T) {
-	for _, c := range []struct{ producers, size int }{{200, 900_000}, {600, 200_000}} {
+	for _, c := range []struct{ producers, size int }{{200, 900_000}, {600, 200_000}, {100, 3_000_000}} {
 		w, order, drain := overloaded(t, c.producers, c.size)
 		for len(*order) < 2*c.producers {
 			drain()
 		}
 		*order = nil
+		most := int64(swollenFrom + max(4*callMost, 10*c.size)) // storage holds eight frames
 		for len(*order) < 3*c.producers {
-			if drain(); w.s.core.Pool.Held() > swollenFrom+4*callMost {
+			if drain(); w.s.core.Pool.Held() > most {
 				t.Fatalf("%+v: %d bytes are held", c, w.s.core.Pool.Held())
 			}
 		}

@@ -7,7 +7,7 @@
 // to a class, 4 KiB … 1 MiB in powers of two, carved out of 4 MiB slabs by halving
 // and joined again when both halves are free, so that memory which once served
 // many small buffers can serve few large ones. Above 1 MiB a Buf is a mapping of
-// its own, which can grow, and goes back to the kernel by GiveBack after its release.
+// its own, which can grow, and goes back to the kernel by GiveBack after its release, unless Keep says otherwise.
 //
 // Memory is not zeroed: a buffer holds what its last user left in it.
 //

@@ -46,3 +46,27 @@ func TestFreshMemoryIsCountedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// A mapping that is kept serves the next large buffer, whatever its size, and only what it grows by is fresh.
+func TestKeptMappings(t *testing.T) {
+	p := New(16 * MaxSize)
+	p.Keep(4 * MaxSize)
+	for _, c := range []struct{ size, fresh, mapped int }{{3, 3, 3}, {3, 3, 3}, {2, 3, 2}, {4, 5, 4}, {5, 6, 0}} {
+		b := p.Get(c.size * MaxSize)
+		b.Mem[c.size*MaxSize-1] = 1
+		p.Release(b)
+		if p.GiveBack(); p.Fresh() != uint64(c.fresh*MaxSize) || p.Mapped() != int64(c.mapped*MaxSize) {
+			t.Errorf("%+v: %d bytes fresh, %d mapped", c, p.Fresh(), p.Mapped())
+		}
+	}
+	p.Release(p.Get(2 * MaxSize))
+	p.SetBudget(MaxSize)
+	if p.GiveBack(); p.Mapped() != 0 {
+		t.Errorf("%d bytes are kept beyond the budget", p.Mapped())
+	}
+	p.SetBudget(16 * MaxSize)
+	p.Release(p.Get(2 * MaxSize))
+	if err := p.Close(); err != nil {
+		t.Fatal(err)
+	}
+}

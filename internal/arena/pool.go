@@ -26,6 +26,7 @@ type Pool struct {
 	slabs  []slab
 	large  []*Buf   // mappings of their own
 	old    [][]byte // and those that nobody holds any more
+	keep   int64    // bytes of which GiveBack leaves
 	spare  *Buf     // structs without memory
 
 	ready   [][]byte // slabs made ready ahead
@@ -157,6 +158,7 @@ func (p *Pool) Close() error {
 	if held := p.Held(); held != 0 {
 		return fmt.Errorf("arena: close: %d bytes are still held", held)
 	}
+	p.Keep(0)
 	p.GiveBack()
 	p.Trim(math.MaxInt64)
 	invariant.Check(p.Mapped() == 0)
@@ -166,6 +168,7 @@ func (p *Pool) Close() error {
 // Abandon gives everything back to the kernel, held or not: for a simulated crash,
 // after which nobody uses it any more.
 func (p *Pool) Abandon() {
+	p.Keep(0)
 	p.GiveBack()
 	for _, b := range p.large {
 		p.unmap(b.Mem)
@@ -185,12 +188,18 @@ func (p *Pool) getMapping(n int) *Buf {
 	if p.held+int64(size) > p.budget {
 		return nil // I3
 	}
-	mem := p.mmap(size)
+	var mem []byte
+	if last := len(p.old) - 1; last >= 0 {
+		if mem = p.remap(p.old[last], size); mem != nil {
+			p.old = p.old[:last]
+		}
+	} else if mem = p.mmap(size); mem != nil {
+		p.fresh += uint64(size)
+	}
 	if mem == nil {
 		return nil
 	}
 	p.held += int64(size)
-	p.fresh += uint64(size)
 	b := p.header()
 	b.Mem, b.page, b.order, b.refs, b.Mark = mem, int32(len(p.large)), ownMapping, 1, 0
 	p.large = append(p.large, b)
@@ -202,24 +211,36 @@ func (p *Pool) getMapping(n int) *Buf {
 // the budget would be exceeded, or the kernel has no memory; nothing has changed.
 func (p *Pool) Grow(b *Buf, n int) bool {
 	invariant.Check(b.refs == 1 && b.order == ownMapping)
-	old, size := len(b.Mem), SizeFor(n)
-	more := int64(size - old)
+	size := SizeFor(n)
+	more := int64(size - len(b.Mem))
 	if more <= 0 {
 		return true
 	}
 	if p.held+more > p.budget {
 		return false // I3
 	}
-	at, err := unix.MremapPtr(unsafe.Pointer(&b.Mem[0]), uintptr(old), nil, uintptr(size), unix.MREMAP_MAYMOVE)
-	if err != nil {
+	mem := p.remap(b.Mem, size)
+	if mem == nil {
 		return false
 	}
-	b.Mem = unsafe.Slice((*byte)(at), size)
+	b.Mem = mem
 	p.held += more
-	p.mapped += more
-	p.fresh += uint64(more)
-	p.calls++
 	return true
+}
+
+// remap gives a mapping another size; nil: the kernel has no memory, and it is as it was.
+func (p *Pool) remap(mem []byte, size int) []byte {
+	if size == len(mem) {
+		return mem
+	}
+	p.calls++
+	at, err := unix.MremapPtr(unsafe.Pointer(&mem[0]), uintptr(len(mem)), nil, uintptr(size), unix.MREMAP_MAYMOVE)
+	if err != nil {
+		return nil
+	}
+	p.mapped += int64(size - len(mem))
+	p.fresh += uint64(max(size-len(mem), 0))
+	return unsafe.Slice((*byte)(at), size)
 }
 
 func (p *Pool) releaseMapping(b *Buf) {
@@ -232,12 +253,19 @@ func (p *Pool) releaseMapping(b *Buf) {
 // GiveBack returns to the kernel what large buffers have left since the last call. A core's driver calls
 // it between two turns: the kernel takes milliseconds for a mapping of many megabytes.
 func (p *Pool) GiveBack() {
-	for i, mem := range p.old {
-		p.unmap(mem)
-		p.old[i] = nil
+	kept, room := p.old[:0], min(p.keep, p.budget-p.held)
+	for _, mem := range p.old {
+		if size := int64(len(mem)); size <= room {
+			kept, room = append(kept, mem), room-size
+		} else {
+			p.unmap(mem)
+		}
 	}
-	p.old = p.old[:0]
+	p.old = kept
 }
+
+// Keep has GiveBack leave up to n bytes from now on, for large buffers that will soon be wanted again.
+func (p *Pool) Keep(n int64) { p.keep = n }
 
 // header recycles a Buf struct (I6).
 func (p *Pool) header() *Buf {
