@@ -253,6 +253,9 @@ func (c *Core) oneBatch(part *partition, records []byte, version int16) (v batch
 	if v, code = batch.One(records, l); code == protocol.None {
 		code, closer = batch.Validate(v, l)
 	}
+	if closer && !part.needsTransform(v) {
+		closer = !c.transforms.glance(c, v, l)
+	}
 	return v, code, closer
 }
 
@@ -344,6 +347,9 @@ func (c *Core) subSettled(s *produceSub) {
 // produced counts the sub-requests that are done; the last one answers.
 func (c *Core) produced(s *produceSub) {
 	t := s.task
+	if s.holdsUp {
+		c.net.Helped(t.to)
+	}
 	t.pending--
 	t.notBefore = max(t.notBefore, s.notBefore)
 	if t.pending == 0 {

@@ -145,6 +145,7 @@ func (c *Core) Step(in *Input, out *Output) {
 	c.endFetches()
 	c.reads.unblockPins(c)
 	c.net.Flush(c.writers())
+	c.transforms.start(c)
 	c.noteShort()
 	next := c.wakes()
 	if full := c.wakeOthers(&c.ops); full {

@@ -41,6 +41,8 @@ type rig struct {
 
 	measure bool
 	mallocs uint64
+
+	computed int // jobs that compute
 }
 
 // end is the test's side of one connection.
@@ -146,6 +148,9 @@ func (r *rig) turn(i int) (busy bool) {
 		r.do(i, &out.Ops[j])
 	}
 	for _, job := range out.Jobs {
+		if job.Computes {
+			r.computed++
+		}
 		v := job.Run()
 		c.inbox.Post(func(c *Core) { job.Then(c, v) })
 	}

@@ -79,6 +79,7 @@ type produceSub struct {
 	open int         // appends that are awaited, and one while they are being made
 	used bool
 
+	holdsUp   bool          // its connection: see Core.transform
 	notBefore clock.Instant // the answer is held back until then: see transformPool.holdAnswer
 }
 
@@ -117,7 +118,7 @@ func (b *produceTable) take(cores, home int) *produceTask {
 	t.names, t.txn, t.topics, t.parts = t.names[:0], t.txn[:0], t.topics[:0], t.parts[:0]
 	for i := range t.subs {
 		s := &t.subs[i]
-		s.at, s.last, s.open, s.used, s.notBefore = 0, 0, 0, false, 0
+		s.at, s.last, s.open, s.used, s.holdsUp, s.notBefore = 0, 0, 0, false, false, 0
 	}
 	return t
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // Some batches cannot be stored as they came: the topic wants another compression, or a look at
-// each record where the header does not tell (produce.validation). Helpers do that.
+// each record where the header does not tell (produce.validation). Helpers do that, but for small looks.
 
 const (
 	// A batch may become inflateTimes the largest batch of its topic when it is inflated,
@@ -26,6 +26,14 @@ const (
 	inflateMost  = 256 << 20
 	// transformsAtOnce is how many helpers work on a core's usual batches; one more has the large ones.
 	transformsAtOnce = 2
+	// A helper gets up to groupMost usual batches at a time, or groupBytes of them: to wake it and be told of the result
+	// costs more than a small one does.
+	groupMost, groupBytes = 32, 64 << 10
+	// For that reason a core inflates batches of up to glanceMost bytes itself, up to about glanceTurn in a turn: some
+	// hundred microseconds.
+	glanceMost, glanceTurn = 256 << 10, 512 << 10
+	// crowdedFrom is a tenth of a second of the slower codecs' work.
+	crowdedFrom = 8 << 20
 	// transformPart of the core's memory budget is the most that batches take which are with
 	// helpers or wait for them; then more producers wait.
 	transformPart = 8
@@ -50,6 +58,10 @@ type transformPool struct {
 	usual, large transformLane
 	bytes        int          // of all delayed batches
 	ready        []*partition // have batches that wait for storage
+
+	room    []byte // for glance
+	glanced int    // bytes, in the turn of that number
+	turn    uint64
 
 	// A bomb costs its sender nothing, and a helper a tenth of a second.
 	suspects  map[string]clock.Instant // by conn.Network: until when
@@ -80,10 +92,32 @@ func (t *transformPool) full(c *Core) bool {
 	return t.bytes > 0 && int64(t.bytes) >= c.pool.Budget()/transformPart
 }
 
-// start lets helpers begin with what waits for them.
+// crowded says that who adds to the delayed batches is not read until that is answered. So those take turns, and
+// producers that need no helper go on: when the pool is full, all wait.
+func (t *transformPool) crowded(c *Core) bool {
+	return int64(t.bytes) > min(crowdedFrom, c.pool.Budget()/transformPart/4)
+}
+
+// glance says whether a batch that Validate could not judge is good, as far as this turn has time to find out.
+func (t *transformPool) glance(c *Core, v batch.View, l *batch.Limits) bool {
+	if t.turn != c.stats.Turns {
+		t.turn, t.glanced = c.stats.Turns, 0
+	}
+	if t.glanced >= glanceTurn {
+		return false
+	}
+	if t.room == nil {
+		t.room = make([]byte, glanceMost)
+	}
+	good, used := batch.Glance(v, l, t.room)
+	t.glanced += used
+	return good
+}
+
+// start lets helpers begin with what waits for them. It is called once a turn, when its requests have been served.
 func (t *transformPool) start(c *Core) {
 	for t.usual.running < transformsAtOnce && t.usual.queue.Len() > 0 {
-		t.usual.run(c, t.usual.queue.Pop())
+		t.usual.run(c, t.usual.group()...)
 	}
 	for t.large.running == 0 && t.large.queue.Len() > 0 {
 		if j := t.large.queue.Pop(); !t.turnsAway(c, j) {
@@ -92,15 +126,31 @@ func (t *transformPool) start(c *Core) {
 	}
 }
 
-func (l *transformLane) run(c *Core, j *transformJob) {
+// group takes what one helper does next.
+func (l *transformLane) group() (jobs []*transformJob) {
+	for bytes := 0; l.queue.Len() > 0 && len(jobs) < groupMost && bytes < groupBytes; {
+		j := l.queue.Pop()
+		jobs, bytes = append(jobs, j), bytes+len(j.view)
+	}
+	return jobs
+}
+
+func (l *transformLane) run(c *Core, jobs ...*transformJob) {
 	l.running++
 	c.jobs = append(c.jobs, Job{
 		Computes: true,
-		Run:      func() any { return j.spec.apply(j.view) },
-		Then: func(c *Core, res any) {
+		Run: func() any {
+			results := make([]transformed, len(jobs))
+			for i, j := range jobs {
+				results[i] = j.spec.apply(j.view)
+			}
+			return results
+		},
+		Then: func(c *Core, results any) {
 			l.running--
-			c.transforms.ended(c, j, res.(transformed))
-			c.transforms.start(c)
+			for i, res := range results.([]transformed) {
+				c.transforms.ended(c, jobs[i], res)
+			}
 		},
 	})
 }
@@ -187,7 +237,11 @@ func (c *Core) transform(part *partition, s *produceSub, p *producePart, v batch
 		topic: part.topic.meta.Name, index: part.tp.Partition, inflated: batch.UsualInflated,
 	}
 	c.transforms.usual.queue.Push(&transformJob{part, number, spec, v})
-	c.transforms.start(c)
+	if c.transforms.crowded(c) && !s.holdsUp {
+		to := s.task.to
+		s.holdsUp = true
+		c.call(s.home, func(home *Core) { home.net.AwaitHelpers(to) })
+	}
 }
 
 // transformSpec is what a helper has to know of the partition.

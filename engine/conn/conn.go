@@ -27,10 +27,11 @@ type Conn struct {
 	phase     phase
 	gate      Gate
 	paused    Pause
-	ready     bool // in Set.ready
-	unsent    bool // in Set.unsent
-	called    bool // it is the turn of its wide request
-	pipelined int8 // see pipelinedFor
+	awaited   int32 // see Set.AwaitHelpers
+	ready     bool  // in Set.ready
+	unsent    bool  // in Set.unsent
+	called    bool  // it is the turn of its wide request
+	pipelined int8  // see pipelinedFor
 	session   *Session
 	tls       *tlsbuf.Stream // nil: the socket carries the client's bytes as they are
 	handshake *handshake     // nil once it is over

@@ -22,8 +22,9 @@ const (
 	PauseMemory                    // there is no memory for its next bytes
 	PauseLarge                     // nor, now, for the rest of its large frame
 	PauseWide                      // its next request is a wide one, and waits for its turn to be read or served
+	PauseHelpers                   // batches of its wait for helpers that are far behind
 
-	pausedServing = PauseOrder | PauseMany | PauseMoving | PauseBudget | PauseWide
+	pausedServing = PauseOrder | PauseMany | PauseMoving | PauseBudget | PauseWide | PauseHelpers
 	pausedWaiting = PauseStorage | PauseMemory // those are in Set.waiting
 	pausedByUs    = pausedWaiting | PauseBacklog | PauseLarge | PauseBudget | PauseWide
 )
@@ -65,6 +66,23 @@ func (s *Set) Unpause(to Ref, why Pause) {
 	if cn := s.get(to.slot, to.gen); cn != nil {
 		s.resume(cn, why)
 		s.serveSoon(cn)
+	}
+}
+
+// AwaitHelpers holds a request's connection up, until each call has had its Helped.
+func (s *Set) AwaitHelpers(to Ref) {
+	if cn := s.get(to.slot, to.gen); cn != nil {
+		cn.awaited++
+		s.pause(cn, PauseHelpers)
+	}
+}
+
+// Helped ends one AwaitHelpers.
+func (s *Set) Helped(to Ref) {
+	if cn := s.get(to.slot, to.gen); cn != nil {
+		if cn.awaited--; cn.awaited == 0 {
+			s.Unpause(to, PauseHelpers)
+		}
 	}
 }
 
