@@ -30,10 +30,13 @@ func (c *Core) gather(cores []int, fn func(c *Core, i int, ok func()), done func
 // OnPartitions is part of admin.Core. A partition that moves is waited for.
 func (s services) OnPartitions(list []admin.PartitionWork, done func()) {
 	c := s.c
-	byCore := make([][]admin.PartitionWork, c.cores())
-	for _, w := range list {
+	byCore := make([][]*admin.PartitionWork, c.cores())
+	for i, w := range list {
 		core := c.topics.byID[w.Of.Topic].parts[w.Of.Partition].core
-		byCore[core] = append(byCore[core], w)
+		if byCore[core] == nil {
+			byCore[core] = make([]*admin.PartitionWork, 0, len(list)/len(byCore)+1)
+		}
+		byCore[core] = append(byCore[core], &list[i])
 	}
 	var cores []int
 	for i := range byCore {
@@ -48,9 +51,13 @@ func (s services) OnPartitions(list []admin.PartitionWork, done func()) {
 				ok()
 			}
 		}
+		here := func() { one(on) }
 		for _, w := range byCore[cores[i]] {
 			on.onOwner(w.Of, func(at *Core, p *partition) {
-				ok := func() { at.call(on.id, one) }
+				ok := here
+				if at != on {
+					ok = func() { at.call(on.id, one) }
+				}
 				if p != nil {
 					w.Do(local{at, p}, ok)
 					return

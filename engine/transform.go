@@ -26,8 +26,8 @@ const (
 	inflateMost  = 256 << 20
 	// transformsAtOnce is how many helpers work on a core's usual batches; one more has the large ones.
 	transformsAtOnce = 2
-	// A helper gets up to groupMost usual batches at a time, or groupBytes of them: to wake it and be told of the result
-	// costs more than a small one does.
+	// A helper gets up to groupMost usual batches at a time, or groupBytes of them: to wake it and be told of the
+	// result costs more than a small one does.
 	groupMost, groupBytes = 32, 64 << 10
 	// For that reason a core inflates batches of up to glanceMost bytes itself, up to about glanceTurn in a turn: some
 	// hundred microseconds.

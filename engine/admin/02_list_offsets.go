@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -42,17 +43,19 @@ func (k *Cluster) ListOffsets(rq *request.Request, req *kmsg.ListOffsetsRequest)
 		rt.Topic = t.Topic
 		rt.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, 0, len(t.Partitions))
 		top := k.core.Image().Topic(t.Topic)
+		all = slices.Grow(all, len(t.Partitions))
 		for j := range t.Partitions {
 			p, named := &t.Partitions[j], namedPartition{t.Topic, t.Partitions[j].Partition}
-			if dups[named] == answered {
+			refused, twice := dups[named]
+			if refused {
 				continue
 			}
 			rt.Partitions = append(rt.Partitions, kmsg.NewListOffsetsResponseTopicPartition())
 			rp := &rt.Partitions[len(rt.Partitions)-1]
 			rp.Partition = p.Partition
 			switch {
-			case dups[named] > 1:
-				dups[named] = answered
+			case twice:
+				dups[named] = true
 				rp.ErrorCode = int16(protocol.InvalidRequest)
 			case p.Timestamp < 0 && !knowsTimestamp(rq.Version, p.Timestamp):
 				rp.ErrorCode = int16(protocol.UnsupportedVersion)
@@ -68,23 +71,32 @@ func (k *Cluster) ListOffsets(rq *request.Request, req *kmsg.ListOffsetsRequest)
 	k.core.OnPartitions(all, func() { rq.Answer(resp) })
 }
 
-// answered instead of a count: a partition that was named twice is refused once.
-const answered = -1
-
 type namedPartition struct {
 	topic string
 	index int32
 }
 
-func duplicates(req *kmsg.ListOffsetsRequest) map[namedPartition]int {
-	seen := make(map[namedPartition]int)
+// duplicates are the partitions that a request names more than once, and whether they were refused already.
+func duplicates(req *kmsg.ListOffsetsRequest) map[namedPartition]bool {
+	named := make(map[string][]int32, len(req.Topics))
 	for i := range req.Topics {
 		t := &req.Topics[i]
+		all := slices.Grow(named[t.Topic], len(t.Partitions))
 		for j := range t.Partitions {
-			seen[namedPartition{t.Topic, t.Partitions[j].Partition}]++
+			all = append(all, t.Partitions[j].Partition)
+		}
+		named[t.Topic] = all
+	}
+	dups := make(map[namedPartition]bool)
+	for topic, all := range named {
+		slices.Sort(all)
+		for i := 1; i < len(all); i++ {
+			if all[i] == all[i-1] {
+				dups[namedPartition{topic, all[i]}] = false
+			}
 		}
 	}
-	return seen
+	return dups
 }
 
 // listOffset answers one partition; ok is called when rp is filled.

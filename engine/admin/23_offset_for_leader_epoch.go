@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -21,6 +22,7 @@ func (k *Cluster) OffsetForLeaderEpoch(rq *request.Request, req *kmsg.OffsetForL
 		rt.Topic = t.Topic
 		rt.Partitions = make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, len(t.Partitions))
 		top := k.core.Image().Topic(t.Topic)
+		all = slices.Grow(all, len(t.Partitions))
 		for j := range t.Partitions {
 			p, rp := &t.Partitions[j], &rt.Partitions[j]
 			rp.Default()

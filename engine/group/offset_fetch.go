@@ -48,6 +48,7 @@ func FetchAnswer(req *kmsg.OffsetFetchRequest,
 	for i := range g.Topics {
 		t := kmsg.NewOffsetFetchResponseTopic()
 		t.Topic = g.Topics[i].Topic
+		t.Partitions = make([]kmsg.OffsetFetchResponseTopicPartition, 0, len(g.Topics[i].Partitions))
 		for _, p := range g.Topics[i].Partitions {
 			t.Partitions = append(t.Partitions, kmsg.OffsetFetchResponseTopicPartition{
 				Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch,
@@ -164,6 +165,7 @@ func (g *group) fetchAll(version int16, stable bool) []kmsg.OffsetFetchResponseG
 		}
 		t := kmsg.NewOffsetFetchResponseGroupTopic()
 		t.Topic, t.TopicID = topic, id
+		t.Partitions = make([]kmsg.OffsetFetchResponseGroupTopicPartition, 0, g.offsets.topics[topic].count)
 		for n, s := range g.offsets.topics[topic].all {
 			switch {
 			case !s.stored || s.strange(id):
