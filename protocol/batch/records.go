@@ -1,6 +1,9 @@
 package batch
 
-import "errors"
+import (
+	"errors"
+	"math"
+)
 
 // ErrRecords is record bytes that are not what the batch's header says.
 var ErrRecords = errors.New("batch: malformed records")
@@ -64,31 +67,29 @@ func (it *Records) Next() bool {
 	if it.left <= 0 || it.c.bad {
 		return false
 	}
-	before := len(it.c.b)
-	n := it.c.varint()
-	if it.c.bad || n < 0 || int(n) > len(it.c.b) {
+	n, at := varintAt(it.c.b, 0)
+	if n <= 0 || n > math.MaxInt32 || n > int64(len(it.c.b)-at) {
 		it.c.bad = true
 		return false
 	}
-	c := cursor{b: it.c.b[:n:n]}
-	it.c.b = it.c.b[n:]
+	r := &it.Record
+	r.size = at + int(n)
+	b := it.c.b[at:r.size:r.size]
+	it.c.b = it.c.b[r.size:]
 	it.left--
 
-	r := &it.Record
-	r.size = before - len(it.c.b)
-	r.Attributes = c.int8()
-	r.Timestamp = it.time + c.varlong()
-	r.Delta = c.varint()
-	r.Offset = it.base + int64(r.Delta)
-	r.rest = c.b
-	r.Key = c.bytes()
-	r.Value = c.bytes()
-	r.headerCount = c.varint()
-	r.headers = c.b
-	if c.bad || !skipHeaders(&c, r.headerCount) {
+	time, at := varintAt(b, 1)
+	delta, rest := varintAt(b, at)
+	key, at := bytesAt(b, rest)
+	value, at := bytesAt(b, at)
+	headers, at := varintAt(b, at)
+	if at > len(b) || delta != int64(int32(delta)) || headers != int64(int32(headers)) ||
+		(headers != 0 || at != len(b)) && !skipHeaders(&cursor{b: b[at:]}, int32(headers)) {
 		it.c.bad = true
 		return false
 	}
+	r.Attributes, r.Timestamp, r.Delta, r.Offset = int8(b[0]), it.time+time, int32(delta), it.base+delta
+	r.Key, r.Value, r.rest, r.headers, r.headerCount = key, value, b[rest:], b[at:], int32(headers)
 	if it.v.IsLogAppendTime() {
 		r.Timestamp = it.v.MaxTimestamp()
 	}

@@ -44,6 +44,36 @@ func readLongVarint(b []byte) (v int64, n int) {
 	return 0, 0
 }
 
+// varintAt reads the varint at b[at:], and says where it ends. Without one that is beyond b, where the next fails too.
+func varintAt(b []byte, at int) (v int64, end int) {
+	switch {
+	case at >= len(b):
+		return 0, len(b) + 1
+	case b[at] < 0x80:
+		return int64(b[at]>>1) ^ -int64(b[at]&1), at + 1
+	case at+1 < len(b) && b[at+1] < 0x80:
+		return int64(twoBytes(uint(b[at])|uint(b[at+1])<<8)) ^ -int64(b[at]&1), at + 2
+	}
+	v, n := readLongVarint(b[at:])
+	if n <= 0 {
+		return 0, len(b) + 1
+	}
+	return v, at + n
+}
+
+// bytesAt is the same for a length and as many bytes; −1 is null.
+func bytesAt(b []byte, at int) (v []byte, end int) {
+	n, at := varintAt(b, at)
+	switch {
+	case n == -1:
+		return nil, at
+	case n < 0 || n > int64(len(b)-at):
+		return nil, len(b) + 1
+	}
+	end = at + int(n)
+	return b[at:end:end], end
+}
+
 // cursor walks record bytes. After the first failure it is bad and returns zeros.
 type cursor struct {
 	b   []byte
