@@ -100,15 +100,17 @@ func (f *Filter) records(v batch.View, discard, emptyTxn bool) (batch.View, erro
 	f.keep = f.keep[:0]
 	all, tombstones, kept := true, false, 0
 	it := v.Records(plain)
-	for it.Next() {
-		stays := v.IsControl() || f.retains(&it.Record, set, horizon)
-		f.keep = append(f.keep, stays)
-		if !stays {
-			all = false
-			continue
+	for some := f.Keys.next(&it); len(some) > 0; some = f.Keys.next(&it) {
+		for _, k := range some {
+			stays := v.IsControl() || f.retains(k, set, horizon)
+			f.keep = append(f.keep, stays)
+			if !stays {
+				all = false
+				continue
+			}
+			kept++
+			tombstones = tombstones || k.tombstone
 		}
-		kept++
-		tombstones = tombstones || it.Record.Value == nil
 	}
 	f.Kept += uint64(kept)
 	fresh := (tombstones || emptyTxn) && !set
@@ -143,12 +145,12 @@ func (f *Filter) plainOf(v batch.View, most int) (plain []byte, ok bool) {
 }
 
 // retains says whether a record stays (I2).
-func (f *Filter) retains(r *batch.Record, set bool, horizon int64) bool {
-	if r.Offset > f.Keys.Latest() {
+func (f *Filter) retains(k keyed, set bool, horizon int64) bool {
+	if k.offset > f.Keys.Latest() {
 		return true
 	}
-	if r.Key == nil || r.Offset < f.Keys.Get(r.Key) {
+	if k.keyless || k.offset < f.Keys.get(k.hash) {
 		return false
 	}
-	return r.Value != nil || !set || f.Now < horizon
+	return !k.tombstone || !set || f.Now < horizon
 }

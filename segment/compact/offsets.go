@@ -3,8 +3,10 @@ package compact
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"math/bits"
 
 	"millrace/internal/invariant"
+	"millrace/protocol/batch"
 )
 
 // OffsetMap knows the last offset of every key it was told of. Keys are not kept: a
@@ -16,6 +18,9 @@ type OffsetMap struct {
 	used   int64
 	most   int64
 	latest int64
+
+	some    [64]keyed // see next
+	touched byte      // so that the compiler keeps its reads
 }
 
 // SlotSize is what one key takes: hash and offset + 1, 0 for an empty slot.
@@ -31,35 +36,74 @@ func NewOffsetMap(mem []byte, load float64) *OffsetMap {
 	return &OffsetMap{mem: mem, slots: uint64(slots), most: most, latest: -1}
 }
 
+// keyHash stands for a key.
+type keyHash [hashSize]byte
+
+func hashOf(key []byte) keyHash {
+	sum := sha256.Sum256(key)
+	return keyHash(sum[:hashSize])
+}
+
+// keyed is what a round needs to know of a record.
+type keyed struct {
+	hash               keyHash
+	offset             int64
+	keyless, tombstone bool
+}
+
+// next reads the next few records; none at their end. The result is valid until the next call. Their slots are brought
+// into the processor's cache together: one after the other, that wait was a third of a round.
+func (m *OffsetMap) next(it *batch.Records) []keyed {
+	some := m.some[:0]
+	for len(some) < cap(some) && it.Next() {
+		r := &it.Record
+		some = append(some, keyed{hashOf(r.Key), r.Offset, r.Key == nil, r.Value == nil})
+	}
+	var sum byte
+	for i := range some {
+		at := m.home(&some[i].hash) * SlotSize
+		sum += m.mem[at] + m.mem[at+SlotSize-1]
+	}
+	m.touched = sum
+	return some
+}
+
+// home is the slot at which the search for a key begins.
+func (m *OffsetMap) home(hash *keyHash) uint64 {
+	i, _ := bits.Mul64(binary.LittleEndian.Uint64(hash[:]), m.slots)
+	return i
+}
+
 // slot is where the key is, or the empty place where it would be.
-func (m *OffsetMap) slot(hash []byte) []byte {
-	for i := binary.LittleEndian.Uint64(hash) % m.slots; ; i = (i + 1) % m.slots {
+func (m *OffsetMap) slot(hash *keyHash) []byte {
+	for i := m.home(hash); ; {
 		s := m.mem[i*SlotSize : (i+1)*SlotSize]
-		if binary.LittleEndian.Uint64(s[hashSize:]) == 0 || string(s[:hashSize]) == string(hash) {
+		if binary.LittleEndian.Uint64(s[hashSize:]) == 0 || keyHash(s) == *hash {
 			return s
+		}
+		if i++; i == m.slots {
+			i = 0
 		}
 	}
 }
 
-// Put notes that key occurs at offset. False: there is no room for another key.
-func (m *OffsetMap) Put(key []byte, offset int64) bool {
-	hash := sha256.Sum256(key)
-	s := m.slot(hash[:hashSize])
+// put notes that a key occurs at offset. False: there is no room for another key.
+func (m *OffsetMap) put(hash keyHash, offset int64) bool {
+	s := m.slot(&hash)
 	if binary.LittleEndian.Uint64(s[hashSize:]) == 0 {
 		if m.used >= m.most {
 			return false
 		}
 		m.used++
-		copy(s, hash[:hashSize])
+		copy(s, hash[:])
 	}
 	binary.LittleEndian.PutUint64(s[hashSize:], uint64(offset+1))
 	return true
 }
 
-// Get is the last offset of key, −1 when it was not seen.
-func (m *OffsetMap) Get(key []byte) int64 {
-	hash := sha256.Sum256(key)
-	return int64(binary.LittleEndian.Uint64(m.slot(hash[:hashSize])[hashSize:])) - 1
+// get is the last offset of a key, −1 when it was not seen.
+func (m *OffsetMap) get(hash keyHash) int64 {
+	return int64(binary.LittleEndian.Uint64(m.slot(&hash)[hashSize:])) - 1
 }
 
 // Len is how many keys there are.

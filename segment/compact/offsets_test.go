@@ -15,7 +15,7 @@ func TestOffsetMap(t *testing.T) {
 	for i := range int64(20_000) {
 		key := fmt.Sprint(rng.IntN(1200))
 		_, known := want[key]
-		if ok := m.Put([]byte(key), i); ok != (known || len(want) < 900) {
+		if ok := m.put(hashOf([]byte(key)), i); ok != (known || len(want) < 900) {
 			t.Fatalf("put %d of %q with %d keys: %v", i, key, len(want), ok)
 		} else if ok {
 			want[key] = i
@@ -30,7 +30,7 @@ func TestOffsetMap(t *testing.T) {
 		if !ok {
 			offset = -1
 		}
-		if got := m.Get([]byte(key)); got != offset {
+		if got := m.get(hashOf([]byte(key))); got != offset {
 			t.Fatalf("%q at %d, want %d", key, got, offset)
 		}
 	}

@@ -252,13 +252,12 @@ func (r *Round) note(v batch.View) error {
 		return nil
 	}
 	it := v.Records(plain)
-	for it.Next() {
-		if it.Record.Key == nil || it.Record.Offset < r.mapFrom {
-			continue
-		}
-		if !r.keys.Put(it.Record.Key, it.Record.Offset) {
-			r.full, r.result.Full = true, true
-			return nil
+	for some := r.keys.next(&it); len(some) > 0; some = r.keys.next(&it) {
+		for _, k := range some {
+			if !k.keyless && k.offset >= r.mapFrom && !r.keys.put(k.hash, k.offset) {
+				r.full, r.result.Full = true, true
+				return nil
+			}
 		}
 	}
 	r.reach(v.LastOffset())
