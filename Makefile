@@ -41,7 +41,7 @@ BUDGET ?= 1000
 FUZZTIME ?= 10s
 
 .DEFAULT_GOAL := help
-.PHONY: bench-overload cluster compat-cluster chaos-cluster bench-failover bench-cluster
+.PHONY: bench-overload bench-codecs cluster compat-cluster chaos-cluster bench-failover bench-cluster
 .PHONY: help build run test picture lint compat compat-frameworks race cover fuzz sim sim-replay mutants chaos txn-check diff-kafka acl-diff corrupt soak bench-produce bench-fetch bench-e2e bench-txn bench-groups bench-cold bench-memory bench-steady bench-fresh bench-floor bench-validation bench-partitions bench-restart bench-kafka bench-engines clean
 
 help: ## show this list
@@ -178,7 +178,7 @@ hostile: build ## slow clients, floods and bombs beside honest clients; the test
 soak: build ## mixed load and clean restarts for MIN minutes: nothing is lost, nothing grows
 	go run ./test/chaos -f soak -n $(MIN) -io $(IO) -v -bin bin/millrace
 
-bench-produce bench-fetch bench-e2e bench-txn bench-cold bench-memory bench-steady bench-fresh bench-floor bench-overload: build ## beside a real Apache Kafka (KAFKA=0: without; BEFORE=another build of millrace)
+bench-produce bench-fetch bench-e2e bench-txn bench-cold bench-memory bench-steady bench-fresh bench-floor bench-overload bench-codecs: build ## beside a real Apache Kafka (KAFKA=0: without; BEFORE=another build of millrace)
 	go run ./bench $(@:bench-%=%)
 
 bench-failover: build ## for how long acks=all stops when a leader is killed, paused, cut off: N times each, KAFKA=3 for Kafka (needs root)

@@ -45,6 +45,7 @@ var experiments = map[string]experiment{
 		loads: steadyLoads},
 	"fresh":      {title: "Produce and fetch from a fresh start", short: true, loads: freshLoads},
 	"overload":   {title: "More producers than storage keeps up with", short: true, loads: overloadShort},
+	"codecs":     {title: "Batches that are inflated or compressed anew", short: true, loads: codecsShort},
 	"memory":     {title: "Fresh and steady memory", short: true, loads: (*brokers).memoryLoads},
 	"partitions": {title: "Many partitions", short: true, loads: (*brokers).partitionLoads},
 	"groups":     {title: "Groups of many members, and commits", short: true, loads: (*brokers).groupLoads},

@@ -67,6 +67,22 @@ func overloadShort(*brokers) []*record.Load {
 	}
 }
 
+// codecsShort has batches that cannot be stored without a codec's work.
+func codecsShort(*brokers) (loads []*record.Load) {
+	for _, l := range [][2]string{
+		{"compacted-small", "100 B × 10 per batch in LZ4, to a compacted topic"},
+		{"compacted-lz4", "100 B × 150 in LZ4, to a compacted topic"},
+		{"compacted-zstd", "100 B × 150 in zstd, to a compacted topic"},
+		{"compacted-gzip", "100 B × 150 in gzip, to a compacted topic"},
+		{"to-lz4", "100 B × 150, to a topic with compression.type=lz4"},
+		{"to-zstd", "100 B × 150, to a topic with compression.type=zstd"},
+	} {
+		loads = append(loads, short(l[0], l[1], builds, goal(record.Messages), goal(record.CPUPerMillion),
+			goal(record.P99)))
+	}
+	return loads
+}
+
 // largeGoal is a sixth of Kafka's cost where that is over 3 CPU-s/GB, and 1/3.5 where it is under 1.5: the kernel's
 // copy from the socket is most of ours on any host. In between it is in proportion.
 func largeGoal() record.Asked {

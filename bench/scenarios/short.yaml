@@ -18,6 +18,19 @@ loads:
      batch: 900, size: 1000, warmup: 2s}
   - {name: many-small, mode: produce, topic: short, create: true, delete: true, connections: 2000, in-flight: 5,
      batch: 16, size: 1000, warmup: 2s}
+  # Work for a codec: the keys of a compacted topic are looked at, and a topic may want its own compression.
+  - {name: compacted-small, mode: produce, topic: short, create: true, delete: true, batch: 10, keys: 'random:1000',
+     random-bytes: 0.4, codec: lz4, topic-config: cleanup.policy=compact}
+  - {name: compacted-lz4, mode: produce, topic: short, create: true, delete: true, batch: 150, keys: 'random:1000',
+     random-bytes: 0.4, codec: lz4, topic-config: cleanup.policy=compact}
+  - {name: compacted-zstd, mode: produce, topic: short, create: true, delete: true, batch: 150, keys: 'random:1000',
+     random-bytes: 0.4, codec: zstd, topic-config: cleanup.policy=compact}
+  - {name: compacted-gzip, mode: produce, topic: short, create: true, delete: true, batch: 150, keys: 'random:1000',
+     random-bytes: 0.4, codec: gzip, topic-config: cleanup.policy=compact}
+  - {name: to-lz4, mode: produce, topic: short, create: true, delete: true, batch: 150, keys: 'random:1000',
+     random-bytes: 0.4, codec: none, topic-config: compression.type=lz4}
+  - {name: to-zstd, mode: produce, topic: short, create: true, delete: true, batch: 150, keys: 'random:1000',
+     random-bytes: 0.4, codec: none, topic-config: compression.type=zstd}
   - {name: spread, mode: produce, topic: spread, create: true, connections: 4, in-flight: 32, batch: 64}
   - {name: lz4, mode: produce, topic: short, create: true, delete: true, connections: 4, in-flight: 8, batch: 64,
      codec: lz4, random-bytes: 0.3}
