@@ -61,9 +61,11 @@ func (b *backlog) call(s *Set, behind bool) {
 			s.serveSoon(cn)
 		}
 	}
-	if s.core.Pool.Keep(0); b.line.Len() > 0 {
-		s.core.Pool.Keep(swollenFrom)
+	keep := int64(0)
+	if b.line.Len() > 0 {
+		keep = swollenFrom
 	}
+	s.core.Pool.Keep(keep)
 }
 
 // wakes is when call may have something to do.
