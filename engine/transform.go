@@ -29,9 +29,9 @@ const (
 	// A helper gets up to groupMost usual batches at a time, or groupBytes of them: to wake it and be told of the
 	// result costs more than a small one does.
 	groupMost, groupBytes = 32, 64 << 10
-	// For that reason a core inflates batches of up to glanceMost bytes itself, up to about glanceTurn in a turn: some
-	// hundred microseconds.
-	glanceMost, glanceTurn = 256 << 10, 512 << 10
+	// For that reason a core inflates batches of up to glanceMost bytes itself: about so many at a time, and one byte
+	// in glanceEach nanoseconds in the long run. A few bytes can ask for that, so it must leave most of the core's time.
+	glanceMost, glanceEach = 256 << 10, 4
 	// crowdedFrom is a tenth of a second of the slower codecs' work.
 	crowdedFrom = 8 << 20
 	// transformPart of the core's memory budget is the most that batches take which are with
@@ -59,9 +59,8 @@ type transformPool struct {
 	bytes        int          // of all delayed batches
 	ready        []*partition // have batches that wait for storage
 
-	room    []byte // for glance
-	glanced int    // bytes, in the turn of that number
-	turn    uint64
+	room []byte        // for glance
+	paid clock.Instant // until when its bytes are, at glanceEach
 
 	// A bomb costs its sender nothing, and a helper a tenth of a second.
 	suspects  map[string]clock.Instant // by conn.Network: until when
@@ -98,19 +97,16 @@ func (t *transformPool) crowded(c *Core) bool {
 	return int64(t.bytes) > min(crowdedFrom, c.pool.Budget()/transformPart/4)
 }
 
-// glance says whether a batch that Validate could not judge is good, as far as this turn has time to find out.
+// glance says whether a batch that Validate could not judge is good, as far as the core has time to find out.
 func (t *transformPool) glance(c *Core, v batch.View, l *batch.Limits) bool {
-	if t.turn != c.stats.Turns {
-		t.turn, t.glanced = c.stats.Turns, 0
-	}
-	if t.glanced >= glanceTurn {
+	if t.paid = max(t.paid, c.now.Mono); t.paid-c.now.Mono >= glanceMost*glanceEach {
 		return false
 	}
 	if t.room == nil {
 		t.room = make([]byte, glanceMost)
 	}
 	good, used := batch.Glance(v, l, t.room)
-	t.glanced += used
+	t.paid += clock.Instant(used * glanceEach)
 	return good
 }
 

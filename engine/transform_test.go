@@ -20,7 +20,7 @@ func oneRecord(codec batch.Codec, key []byte, size int) []byte {
 	return v
 }
 
-// Small batches for a compacted topic take few helpers or none, and a core inflates only so much in a turn.
+// Small batches for a compacted topic take few helpers or none, and a core inflates only so much at a time.
 func TestHelpersForCompactedTopics(t *testing.T) {
 	const batches = 64
 	for _, c := range []struct {
