@@ -30,7 +30,7 @@ const (
 	// result costs more than a small one does.
 	groupMost, groupBytes = 32, 64 << 10
 	// For that reason a core inflates batches of up to glanceMost bytes itself: about so many at a time, and one byte
-	// in glanceEach nanoseconds in the long run. A few bytes can ask for that, so it must leave most of the core's time.
+	// in glanceEach nanoseconds in the long run. A few bytes can ask for that, so it takes little of the core.
 	glanceMost, glanceEach = 256 << 10, 4
 	// crowdedFrom is a tenth of a second of the slower codecs' work.
 	crowdedFrom = 8 << 20
