@@ -16,7 +16,7 @@ import (
 //	walking   every log's record is made, a few logs a turn, as the log will be on disk when all
 //	          whole blocks that it has now are written: those are put up for writing.
 //	flushing  those writes end. A log may be appended to meanwhile: what comes is behind the record,
-//	          in journal files that are not given back.
+//	          in journal files that are not given back. The journal makes durable what the records have.
 //	writing   a job makes segments, their indexes and then the records durable, in this order.
 //
 // Then the journal files go back that were full when it began; with laps (laps.go), when the oldest of those began.
@@ -33,6 +33,7 @@ type checkpointer struct {
 	parts   [][]byte // full ones
 	spare   [][]byte // those of earlier laps: the next follows soon
 	logs    uint32
+	staged  Seq    // the last entry that one of their records may have
 	relies  uint64 // on this generation of the manifest: there was no newer when it began
 	done    bool   // one has completed in this opening
 	again   bool   // a segment went before it was written, and its record is wrong: walk once more
@@ -87,9 +88,13 @@ func (s *Shard) checkpointTurn() {
 	}
 }
 
-// checkpointFlushed says that the running one has its logs written, and that nobody else syncs them (throughPauses).
+// checkpointFlushed says that the running one has its logs written, that nobody else syncs them (throughPauses), and
+// that its records are not ahead of the journal (I12). A journal that rests with entries left has no room but what this
+// checkpoint frees; those are not batches, for which room is kept.
 func (s *Shard) checkpointFlushed() bool {
-	return s.checkpoint.state == checkpointFlushing && s.checkpoint.waiting == 0 && len(s.through.logs) == 0
+	w := &s.checkpoint
+	return w.state == checkpointFlushing && w.waiting == 0 && len(s.through.logs) == 0 &&
+		(s.j.Durable() >= w.staged || !s.j.Writing())
 }
 
 // over says that the checkpoint of a number is durable; 0 is that of none.
@@ -210,7 +215,8 @@ func (w *checkpointer) newPart() []byte {
 // checkpointLog wants a log's whole blocks written and notes its state as of now.
 func (s *Shard) checkpointLog(l *Log) {
 	w := &s.checkpoint
-	w.take(l, s.j.Staged())
+	w.staged = s.j.Staged()
+	w.take(l, w.staged)
 	w.buf = manifest.AppendRecord(w.buf, &w.rec)
 	w.logs++
 	s.flushForCheckpoint(l)

@@ -39,4 +39,6 @@
 //	    only then is anything of it written or acknowledged there.
 //	I11 An entry of a batch that was written through is staged only when every whole block of its
 //	    log up to there is durable in a file that a checkpoint names. They are never written again.
+//	I12 A crash leaves of a shard's batches a beginning, over all its logs: no checkpoint has one that the journal
+//	    may yet lose, since the batch before it may be of a log that the checkpoint took earlier, or not at all.
 package segment
