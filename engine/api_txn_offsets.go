@@ -64,8 +64,8 @@ func (c *Core) guardOffsets(req *kmsg.TxnOffsetCommitRequest, then func(c *Core,
 		if part.epoch != epoch {
 			codes[0] = protocol.NotCoordinator
 		}
-		if codes[0] == protocol.None && producers.CheckOwn(b, t.Guard) == producer.NeedsGuard {
-			c.guardOffsets(req, then) // the marker of the transaction before came meanwhile
+		if codes[0] == protocol.None && (part.gone || producers.CheckOwn(b, t.Guard) == producer.NeedsGuard) {
+			c.guardOffsets(req, then) // meanwhile the log has moved, or the marker of the transaction before came
 			return
 		}
 		then(c, t, codes[0])

@@ -27,4 +27,6 @@ var Committed = []struct {
 	{"security", 989, "the model took a fetch for lost whose last part lay in the queue of an idle core"},
 	{"storage", 887, "a checkpoint relied on a file whose error the sync of a write-through had taken"},
 	{"storage", 939, "in long turns a reader looked at the windows of its answer one after the other, for ever"},
+	{"broker", 57078, "a checkpoint kept a transaction's offsets, and the journal lost the record that opened it"},
+	{"broker", 57832, "a transaction's offsets were refused for a guard that their log had lost by moving"},
 }
