@@ -14,7 +14,7 @@ var permitted = []struct{ who, what, why string }{
 	{"(*engine.groupsAnswer).takes", "(*sync/atomic.", "the size of an answer that several cores fill"},
 
 	{"internal/arena.mmap", "golang.org/x/sys/unix.MmapPtr", "takes addresses; memory comes at its first touch"},
-	{"(*internal/arena.Pool).Grow", "golang.org/x/sys/unix.MremapPtr", "moves addresses in place of megabytes"},
+	{"(*internal/arena.Pool).remap", "golang.org/x/sys/unix.MremapPtr", "moves addresses in place of megabytes"},
 
 	{"internal/bulk.", "internal/bulk.", "loops in assembly, which only compute"},
 	{"engine/sasl/scram.sum", "a call of nobody knows whom: invoke h.Write", "of SHA-2 or of its HMAC"},
