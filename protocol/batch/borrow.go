@@ -38,8 +38,12 @@ type largeBuffer struct {
 	idle  *time.Timer
 }
 
-// borrowInflated is Inflate into memory that is valid until free is called.
+// borrowInflated is Inflate into memory that is valid until free is called. Of LZ4 it takes one frame as Kafka reads
+// it, where the library would take more.
 func (v View) borrowInflated(limit int) (plain []byte, free func(), err error) {
+	if _, whole := frameLZ4(v.RecordBytes()); v.Codec() == LZ4 && !whole {
+		return nil, func() {}, ErrInflate
+	}
 	small, most := smallBuffers.Get().(*[UsualInflated + 1]byte), min(limit, UsualInflated)
 	if plain, err = v.Inflate(small[:0:most+1], most); !errors.Is(err, ErrTooBig) || limit == most {
 		return plain, func() { smallBuffers.Put(small) }, err

@@ -57,8 +57,7 @@ func frameGzip(b []byte) (most int64, whole bool) {
 // frameSnappy adds up the blocks of snappy-java's framing, or takes a single raw block.
 func frameSnappy(b []byte) (most int64, whole bool) {
 	if len(b) < xerialHeader || string(b[:len(xerial)]) != string(xerial) {
-		n, ok := snappyBegins(b)
-		return n, ok
+		return snappyBegins(b)
 	}
 	for b = b[xerialHeader:]; len(b) > 4; {
 		n := int64(binary.BigEndian.Uint32(b))
@@ -133,17 +132,12 @@ func snappyBegins(b []byte) (size int64, ok bool) {
 
 // frameLZ4 walks the blocks up to the end mark (LZ4 Frame Format 1.6).
 func frameLZ4(b []byte) (most int64, whole bool) {
-	if len(b) < 7 || binary.LittleEndian.Uint32(b) != lz4Magic {
+	flags, block, at, ok := headerLZ4(b)
+	if !ok {
 		return 0, false
 	}
-	flags, at, behind, sum := b[4], 7, 0, 0
-	if flags&lz4HasSize != 0 {
-		at += 8
-	}
-	if flags&0x01 != 0 {
-		at += 4 // dictionary
-	}
-	if flags&0x10 != 0 {
+	behind, sum := 0, 0
+	if flags&lz4BlockSums != 0 {
 		sum = 4 // of each block
 	}
 	if flags&lz4ContentSum != 0 {
@@ -161,6 +155,9 @@ func frameLZ4(b []byte) (most int64, whole bool) {
 		} else {
 			most += lz4Ratio * int64(n)
 		}
+		if n > block {
+			break
+		}
 		at += n + sum
 	}
 	return 0, false
@@ -169,7 +166,7 @@ func frameLZ4(b []byte) (most int64, whole bool) {
 // frameZstd walks the blocks up to the last one (RFC 8878, 3.1.1).
 func frameZstd(b []byte) (most int64, whole bool) {
 	var h zstd.Header
-	if h.Decode(b) != nil || h.Skippable {
+	if h.Decode(b) != nil || h.Skippable || h.DictionaryID != 0 || h.WindowSize > zstdWindow {
 		return 0, false
 	}
 	for at := h.HeaderSize; at+3 <= len(b); {

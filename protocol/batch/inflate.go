@@ -157,7 +157,7 @@ func appendSnappy(dst, src []byte, limit int) ([]byte, error) {
 		copy(grown, dst)
 		dst = grown
 	}
-	out, err := snappy.Decode(dst[at:at+n:at+n], src)
+	out, err := snappy.DecodeStrict(dst[at:at+n:at+n], src) // Decode takes S2, too, which only clients in Go read
 	if err != nil || len(out) != n {
 		return nil, ErrInflate
 	}

@@ -10,9 +10,25 @@ import (
 // Of the descriptor of a frame (LZ4 Frame Format 1.6).
 const (
 	lz4Usual      = 0x60 // version 1, and blocks that do not depend on each other
+	lz4BlockSums  = 0x10
 	lz4HasSize    = 0x08
 	lz4ContentSum = 0x04
 )
+
+// headerLZ4 reads the beginning of a frame: its flags, how large a block may be, and where the first one is. Not ok:
+// Kafka's reader refuses it (Lz4BlockInputStream, 4.3.1), as it does the linked blocks that are liblz4's default.
+func headerLZ4(b []byte) (flags byte, block, at int, ok bool) {
+	if len(b) < 7 || binary.LittleEndian.Uint32(b) != lz4Magic {
+		return 0, 0, 0, false
+	}
+	flags, class, at := b[4], b[5]>>4, 6
+	if flags&lz4HasSize != 0 {
+		at += 8
+	}
+	ok = flags&^(lz4BlockSums|lz4HasSize|lz4ContentSum) == lz4Usual && class >= 4 && class <= 7 && b[5]&15 == 0 &&
+		at < len(b) && b[at] == byte(xxh32(b[4:at])>>8)
+	return flags, 1 << (8 + 2*class), at + 1, ok
+}
 
 // usualLZ4 inflates what clients write, one frame of independent blocks, into the capacity of dst. The library's
 // reader would allocate, and take a buffer of the largest block that the frame allows. Not ok: it is something else, is
@@ -21,18 +37,11 @@ const (
 //hot:noalloc
 func usualLZ4(dst, b []byte) (plain []byte, ok bool) {
 	le := binary.LittleEndian
-	if len(b) < 7 || le.Uint32(b) != lz4Magic {
+	flags, block, at, ok := headerLZ4(b)
+	if !ok || flags&lz4BlockSums != 0 {
 		return nil, false
 	}
-	flags, class, at := b[4], b[5]>>4, 6
-	if flags&lz4HasSize != 0 {
-		at += 8
-	}
-	if flags&^(lz4HasSize|lz4ContentSum) != lz4Usual || class < 4 || class > 7 || b[5]&15 != 0 ||
-		at >= len(b) || b[at] != byte(xxh32(b[4:at])>>8) {
-		return nil, false
-	}
-	plain, rest, ok := blocksLZ4(dst[:0], b[at+1:], 1<<(8+2*class))
+	plain, rest, ok := blocksLZ4(dst[:0], b[at:], block)
 	switch {
 	case !ok || flags&lz4HasSize != 0 && le.Uint64(b[6:]) != uint64(len(plain)):
 		return nil, false
