@@ -18,6 +18,8 @@ type membership struct {
 	lease      clock.Instant
 	controller protocol.NodeID
 
+	confirmations confirmations
+
 	durable segment.Seq   // of the journal, when it was last seen to move or to have nothing to do
 	moved   clock.Instant // then
 

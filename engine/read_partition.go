@@ -14,7 +14,6 @@ type readTable struct {
 	woken      []*readSub
 	pinBlocked []*partition  // with reads that got nothing, because readers hold too much
 	unblocked  clock.Instant // when those were last read again
-	beyond     beyondEnd
 }
 
 // pinnedPiece is how large answers may get while readers hold much of the hot tail:
