@@ -141,7 +141,7 @@ func (c *Core) ask(e *enlisting) {
 func (c *Core) enlistHere(e *txn.Enlist, then func(c *Core, codes []protocol.Code)) {
 	home := c.id
 	c.call(c.txns.coreOf(c, e.TransactionalID), func(on *Core) {
-		on.txns.Ask(func(resp kmsg.Response) {
+		on.askTxn(e.TransactionalID, func(resp kmsg.Response) {
 			codes := resp.(*txn.Enlisted).Codes
 			if on.id == home {
 				then(on, codes)
@@ -162,7 +162,7 @@ func toTxn[R any](c *Core, rq *request.Request, id string, req R,
 	rule func(t *txn.Coordinator, now clock.Now, tok txn.Token, req R, out *txn.Effects)) {
 	home := c.id
 	c.call(c.txns.coreOf(c, id), func(on *Core) {
-		on.txns.Ask(func(resp kmsg.Response) {
+		on.askTxn(id, func(resp kmsg.Response) {
 			if mutant.DecideEarly {
 				on.call(home, func(*Core) { rq.Answer(resp) })
 				return
@@ -170,6 +170,32 @@ func toTxn[R any](c *Core, rq *request.Request, id string, req R,
 			on.whenDurable(func(on *Core) { on.call(home, func(*Core) { rq.Answer(resp) }) })
 		}, func(tok txn.Token, out *txn.Effects) { rule(on.txns.rules, on.now, tok, req, out) })
 	})
+}
+
+// askTxn is Runtime.Ask for a request of one transactional id. A coordinator that was replaced knows an old state of
+// it, and would fence its rightful producer.
+func (c *Core) askTxn(id string, reply func(kmsg.Response), ask func(txn.Token, *txn.Effects)) {
+	part := c.topics.find(c.txns.partitionOf(c, id))
+	if c.others == nil || part == nil || mutant.FenceUnasked {
+		c.txns.Ask(reply, ask)
+		return
+	}
+	epoch := part.epoch
+	c.txns.Ask(func(resp kmsg.Response) {
+		refusals := txn.Refusals(resp)
+		if len(refusals) == 0 {
+			reply(resp)
+			return
+		}
+		c.confirm(func(current bool) {
+			if !current || part.gone || part.epoch != epoch {
+				for _, code := range refusals {
+					*code = protocol.NotCoordinator
+				}
+			}
+			reply(resp)
+		})
+	}, ask)
 }
 
 // whenDurable calls then once all is durable that this core has stored so far. In a cluster that is at once: the

@@ -1,6 +1,10 @@
 package txn
 
-import "millrace/protocol"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/protocol"
+)
 
 // From these versions on clients know PRODUCER_FENCED (KIP-588). Before, the same trouble was
 // called INVALID_PRODUCER_EPOCH.
@@ -15,6 +19,37 @@ func sayFenced(code protocol.Code, version, from int16) protocol.Code {
 		return protocol.InvalidProducerEpoch
 	}
 	return code
+}
+
+// Refusals are the codes in an answer to a client, or in Enlisted, that follow from the state of a transactional id and
+// end its producer or its transaction.
+func Refusals(resp kmsg.Response) (found []*protocol.Code) {
+	look := func(field *int16) {
+		switch code := (*protocol.Code)(field); *code {
+		case protocol.ProducerFenced, protocol.InvalidProducerEpoch, protocol.InvalidProducerIdMapping,
+			protocol.InvalidTxnState, protocol.TransactionAbortable:
+			found = append(found, code)
+		}
+	}
+	switch r := resp.(type) {
+	case *kmsg.InitProducerIDResponse:
+		look(&r.ErrorCode)
+	case *kmsg.AddOffsetsToTxnResponse:
+		look(&r.ErrorCode)
+	case *kmsg.EndTxnResponse:
+		look(&r.ErrorCode)
+	case *kmsg.AddPartitionsToTxnResponse:
+		for _, t := range r.Topics {
+			for i := range t.Partitions {
+				look(&t.Partitions[i].ErrorCode)
+			}
+		}
+	case *Enlisted:
+		for i := range r.Codes {
+			look((*int16)(&r.Codes[i]))
+		}
+	}
+	return found
 }
 
 // Versions that brought the rules for requests with records or offsets of a transaction.

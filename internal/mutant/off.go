@@ -162,4 +162,6 @@ const (
 	NoLease = false
 	// BeyondUnasked: a leader says that an offset is beyond the end without asking whether it still leads.
 	BeyondUnasked = false
+	// FenceUnasked: a coordinator refuses a transactional producer without asking whether it still is one.
+	FenceUnasked = false
 )
