@@ -168,6 +168,10 @@ func (s *sharePart) start(c *Core, known int64, then func(c *Core, start int64))
 		then(c, known)
 	case by:
 		local{c, s.part}.Find(c.now.Wall-ago.Milliseconds(), func(r segment.Result) {
+			if r.Code != protocol.None { // to begin at the end would skip records for good
+				s.loaded(c, r.Code)
+				return
+			}
 			if r.Offset < 0 {
 				r.Offset = s.part.Log.Marks().High
 			}

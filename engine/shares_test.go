@@ -11,7 +11,9 @@ import (
 	shares "millrace/engine/group/share"
 	"millrace/engine/share"
 	"millrace/engine/share/state"
+	"millrace/internal/vfs"
 	"millrace/protocol"
+	"millrace/raftmeta"
 )
 
 // shareClient is a member of a share group, with a connection of its own.
@@ -295,5 +297,27 @@ func TestStatesAreWrittenAnew(t *testing.T) {
 	r.run()
 	if m := log.Marks(); m.Start != end || m.High != end+1 {
 		t.Errorf("%d records were written, and the log has %d to %d", end, m.Start, m.High)
+	}
+}
+
+// A group that cannot find out where it begins does not begin at the end.
+func TestShareGroupBeginsByTimeOnAFailingDisk(t *testing.T) {
+	r, _, _ := coldRig(t, 1)
+	r.fs.SetPages(vfs.NoPages) // all reads are the ring's
+	r.quorum.Propose(raftmeta.SetConfigs{Resources: []raftmeta.ResourceEdits{{
+		Resource: raftmeta.Resource{Type: raftmeta.ResourceGroup, Name: "g"},
+		Edits:    []raftmeta.ConfigEdit{{Name: "share.auto.offset.reset", Value: "by_duration:P1000D"}},
+	}}}, func(raftmeta.Outcome, error) {})
+	a := newShareClient(r, 0, "a", r.cores[0].topics.byName["t"].meta.ID)
+	for a.beat(0, "t").ErrorCode == int16(protocol.CoordinatorLoadInProgress) {
+	}
+	r.elapse(2 * time.Second)
+	r.unread = true
+	r.write(a.fd, formatter.AppendRequest(nil, a.request(0, 0), 42))
+	r.failReads()
+	a.wants("0: 56 0", a.told(r.answer(a.fd, a.request(0))))
+	r.unread = false
+	if got := a.fetch(0); !strings.HasPrefix(got, "0: 0-") {
+		t.Errorf("it gets %q", got)
 	}
 }
