@@ -74,6 +74,7 @@ var mayskip = map[string]string{
 	"netio/bench_test.go":            "benchmarks of io_uring, where it is to be had",
 	"netio/netio_test.go":            "seccomp may forbid io_uring; the epoll engine runs the same suite",
 	"internal/vfs/fs_test.go":        "tmpfs and some overlays have no O_DIRECT",
+	"protocol/batch/kafka_test.go":   "runs the reader of Apache Kafka's jars, which make kafka-jars fetches",
 	"segment/compact/kafka_test.go":  "runs the cleaner of Apache Kafka's jars, which make compat fetches",
 	"protocol/kafka_jar_test.go":     "compares with Apache Kafka's jars, which make compat fetches",
 }
