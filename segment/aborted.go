@@ -94,7 +94,7 @@ func (rd *reader) abortsFound(a *abortSearch, res abortsRead) {
 		return
 	case res.err != nil:
 		if !g.discarded() {
-			rd.log.Error("aborted transactions cannot be read", "file", g.path(partdir.Aborts), "err", res.err)
+			rd.complain("aborted transactions cannot be read", "file", g.path(partdir.Aborts), "err", res.err)
 		}
 		rd.giveBack(a)
 		rd.results = append(rd.results,

@@ -1,10 +1,16 @@
 package segment
 
+import (
+	"slices"
+
+	"millrace/internal/vfs"
+)
+
 // A log whose files cannot be read, written or taken over is set aside: it answers with an
 // error, and all others go on. That is no failure of the medium, after which nothing may be
 // acknowledged any more (I7), but of names, rights, or something strange in the way. Nothing
 // of the log is lost by it: what is in no file yet stays in memory, and travels in the
-// checkpoints until a start finds the files in order.
+// checkpoints until a start finds the files in order, or a replica is cut to Nothing.
 
 // setAside ends the service of one log.
 func (s *Shard) setAside(l *Log, err error) {
@@ -25,6 +31,27 @@ func (s *Shard) setAside(l *Log, err error) {
 		s.checkpoint.again = true // it was noted as it would be when all is written
 	}
 	s.announce(l)
+}
+
+// clearFault is for a log whose files do not matter any more.
+func (s *Shard) clearFault(l *Log) {
+	if l.fault == nil {
+		return
+	}
+	l.fault = nil
+	s.stats.Aside--
+	s.shared.condition(func(c *condition) {
+		c.aside = slices.DeleteFunc(c.aside, func(name string) bool { return name == l.dirName() })
+	})
+}
+
+// Damaged says that files of the log are lost, or not what was written, as a start, a truncation or compaction has
+// found; reads say it in their results. A new copy would help, which it does not against missing rights.
+func (l *Log) Damaged() bool {
+	if l.fault != nil {
+		return !vfs.OfName(l.fault)
+	}
+	return l.clean.corrupt
 }
 
 // announce has those who wait for the log told to look at it.

@@ -9,6 +9,7 @@ import (
 	"millrace/internal/arena"
 	"millrace/internal/clock"
 	"millrace/internal/vfs"
+	"millrace/protocol/batch"
 	"millrace/segment/compact"
 	"millrace/segment/manifest"
 	"millrace/segment/producer"
@@ -229,7 +230,8 @@ func (s *Shard) roundFailed(t *cleaning, err error) {
 	case errors.Is(err, swap.ErrOutput) && !vfs.OfName(err):
 		s.fail("cleaning", err)
 	default:
-		l.clean.bad = true
+		l.clean.bad, l.clean.corrupt = true, errors.As(err, new(*batch.Damage))
+		s.announce(l)
 		s.clean.stats.Uncleanable++
 		s.log.Error("a log cannot be cleaned: it is left as it is", "topic", l.Topic,
 			"partition", l.TP.Partition, "err", err)

@@ -18,7 +18,7 @@ func (rd *reader) loaded(g *seg, res *beside.Loaded) {
 		g.mends++
 	}
 	if res.Err != nil {
-		rd.log.Error("index cannot be read", "file", g.path(partdir.Index), "err", res.Err)
+		rd.complain("index cannot be read", "file", g.path(partdir.Index), "err", res.Err)
 		return
 	}
 	t := res.Tables

@@ -143,13 +143,13 @@ func (s *Shard) stopsCleaning(l *Log) bool {
 }
 
 // settled says that nothing is in flight of a frozen log, the last entry of which was staged by
-// then, and all its whole blocks are in files.
+// then, and all its whole blocks are in files that can be.
 func (s *Shard) settled(l *Log, last Seq) bool {
 	if s.j.Durable() < last || l.through.seg != nil || s.checkpoint.state != checkpointIdle || !s.stopsCleaning(l) {
 		return false
 	}
 	invariant.Check(!l.journal.Waits())
-	if c := l.tail.last(); c != nil && l.flushedAbs < c.abs+int64(c.ready()) {
+	if c := l.tail.last(); c != nil && l.fault == nil && l.flushedAbs < c.abs+int64(c.ready()) {
 		s.flushTo(l, l.tail.end)
 		return false
 	}

@@ -28,6 +28,7 @@ type reader struct {
 	fs     vfs.FS
 	owners *partdir.Owners
 	log    *logbuf.Buffer
+	seldom logbuf.Seldom
 	open   func(g *seg) bool // has a job open a segment's file; false: not now
 	now    clock.Instant
 	stats  readStats
@@ -525,9 +526,14 @@ func (rd *reader) readOn(r *reading, p int64) outcome {
 // damaged says where the bytes are bad, and serves none of them.
 func (rd *reader) damaged(r *reading, pos int64, rule string) outcome {
 	err := manifest.Corrupt(r.seg.path(partdir.Log), pos, rule)
-	rd.log.Error("segment is damaged", "err", err, "offset", r.from)
+	rd.complain("segment is damaged", "err", err, "offset", r.from)
 	rd.forget(r.seg) // the disk may do better the next time
 	return rd.answer(r, protocol.CorruptMessage)
+}
+
+// complain does not write a line each time that a client asks again.
+func (rd *reader) complain(text string, args ...any) {
+	rd.seldom.Say(rd.now, text, rd.log.Error, text, args...)
 }
 
 // answer ends a reading without bytes.

@@ -68,14 +68,14 @@ func (rd *reader) done(f fill, res int32) {
 	}
 	pos, _ := f.buf.Missing(0)
 	if res < 0 {
-		rd.log.Error("reading a segment failed", "file", g.path(partdir.Log), "pos", pos, "errno", -res)
+		rd.complain("reading a segment failed", "file", g.path(partdir.Log), "pos", pos, "errno", -res)
 		rd.failFill(f, protocol.KafkaStorageError)
 		return
 	}
 	n := f.buf.Filled(int(res))
 	if n == 0 {
 		err := manifest.Corrupt(g.path(partdir.Log), pos+int64(res), "length")
-		rd.log.Error("segment is damaged", "err", err)
+		rd.complain("segment is damaged", "err", err)
 		rd.failFill(f, protocol.CorruptMessage)
 		return
 	}

@@ -219,7 +219,7 @@ func (rd *reader) faulted(r *reading, how *outcome) {
 	if g := r.seg; !ok || g == nil || rd.segs[g] == nil || rd.segs[g].pages == nil {
 		panic(v)
 	}
-	rd.log.Error("reading a segment failed", "file", r.seg.path(partdir.Log), "address", fault.Addr())
+	rd.complain("reading a segment failed", "file", r.seg.path(partdir.Log), "address", fault.Addr())
 	rd.of(r.seg).direct = true
 	*how = rd.answer(r, protocol.KafkaStorageError)
 }

@@ -366,12 +366,7 @@ func (s *Shard) Forget(l *Log) bool {
 func (s *Shard) leave(l *Log) {
 	l.dropped = true
 	l.journal.Drop()
-	if l.fault != nil {
-		s.stats.Aside--
-		s.shared.condition(func(c *condition) {
-			c.aside = slices.DeleteFunc(c.aside, func(name string) bool { return name == l.dirName() })
-		})
-	}
+	s.clearFault(l)
 	delete(s.logs, l.TP)
 	delete(s.cut.clearing, l)
 	s.list[l.slot] = nil

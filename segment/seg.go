@@ -100,7 +100,8 @@ type logClean struct {
 	dirty    int64 // first offset that was never cleaned
 	plain    bool  // no batch of a transaction lies below it
 	swapping bool  // from the commit of a swap until its files have their names
-	bad      bool  // it cannot be cleaned: damaged
+	bad      bool  // it cannot be cleaned
+	corrupt  bool  // for its bytes
 }
 
 // newest is the time retention counts from: that of the records, or of writing when

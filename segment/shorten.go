@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"path/filepath"
+	"slices"
 
 	"millrace/internal/mutant"
 	"millrace/internal/vfs"
@@ -17,13 +20,14 @@ import (
 
 // shortening makes of a log's record that of the same log with an earlier end: what a
 // checkpoint would say if the batches above had never been appended. It runs on a helper, reads
-// files and changes none. They are as the record says: whole, but for the last part of a
+// files and changes none of the record. They are as the record says: whole, but for the last part of a
 // block, which is in the record.
 type shortening struct {
 	files  vfs.FS
 	owners *partdir.Owners
 	log    *Log // a bare one, that names the files
 	rec    *manifest.Record
+	aside  bool // the log was set aside, and is cut to Nothing
 }
 
 // errThere ends a walk.
@@ -32,6 +36,11 @@ var errThere = errors.New("")
 // cut makes the log end at to. Of a batch that holds the offset nothing stays.
 func (x *shortening) cut(to int64) error {
 	r := x.rec
+	if x.aside {
+		if err := x.clearStale(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
 	if to == Nothing {
 		r.Start, r.High, r.End, r.Segments, r.Tail, r.Pending = 0, 0, 0, nil, nil, nil
 		r.Producers, r.Epochs = new(producer.State).Encode(nil), new(epoch.Cache).Encode(nil)
@@ -74,6 +83,27 @@ func (x *shortening) cut(to int64) error {
 	r.Segments, r.Tail, r.Pending = segs, tail, pending
 	r.End, r.High = to, min(r.High, to)
 	return nil
+}
+
+// clearStale removes the files of segments that the record does not rely on, whose names may be used again. A start
+// does that for all logs but those that it sets aside.
+func (x *shortening) clearStale() error {
+	wanted, dir := map[string]bool{}, x.log.dir()
+	for _, g := range x.rec.Segments {
+		for _, ending := range partdir.Endings {
+			wanted[partdir.FileName(g.Base, ending)] = g.OnDisk
+		}
+	}
+	return x.owners.In(x.files, dir, x.log.TP.Topic, false, func() error {
+		names, err := x.files.List(dir)
+		for _, name := range names {
+			ours := slices.Contains(partdir.Endings[:], filepath.Ext(name))
+			if err == nil && ours && !wanted[name] {
+				err = x.files.Remove(filepath.Join(dir, name))
+			}
+		}
+		return err
+	})
 }
 
 // cutSegment is what is left of a segment that goes in part. It is the active one again, so

@@ -62,7 +62,8 @@ func (t *truncations) busy() bool {
 	return t.at > 0 || len(t.taken) > 0 && !t.writing || len(t.written) > 0 && !t.hungry
 }
 
-// Nothing is what Truncate leaves of a log that is to be as a new one: empty, at offset 0.
+// Nothing is what Truncate leaves of a log that is to be as a new one: empty, at offset 0. One that was set aside
+// as Damaged is in service again.
 const Nothing = -1
 
 // Truncate cuts the log back to offset to, which is not below its start, or to the beginning of
@@ -110,7 +111,7 @@ func (s *Shard) takeSettled() {
 	for n := 0; n < truncateLogs && t.at < len(t.settling); n++ {
 		c := t.settling[t.at]
 		l := c.log
-		over := l.left() || s.draining
+		over := l.dropped || s.draining || l.fault != nil && (c.to != Nothing || !l.Damaged())
 		if !over && (!s.settled(l, c.last) || c.to == Nothing && !s.unused(l)) { // old names will be used again
 			t.at++
 			continue
@@ -127,7 +128,7 @@ func (s *Shard) takeSettled() {
 			t.task = &task
 		}
 		c.work = shortening{files: s.o.FS, owners: &s.shared.owners, rec: s.takeWhole(t.task, l, s.core, c.to),
-			log: &Log{TP: l.TP, Topic: l.Topic, root: l.root, cfg: l.cfg}}
+			log: &Log{TP: l.TP, Topic: l.Topic, root: l.root, cfg: l.cfg}, aside: l.fault != nil}
 		c.clean = l.clean
 		t.taken = append(t.taken, c)
 	}
@@ -211,7 +212,15 @@ func (s *Shard) loadTruncated(c *truncation) {
 			}
 			continue
 		}
+		g.removed = g.removed || c.work.aside // a checkpoint would not find its file
 		c.above = append(c.above, g)
+	}
+	if c.work.aside {
+		s.clearFault(l)
+	}
+	if c.to == Nothing && l.clean.bad {
+		l.clean.bad, l.clean.corrupt = false, false
+		s.clean.stats.Uncleanable--
 	}
 	s.retention.removed = append(s.retention.removed, c.above...)
 	m := l.marks

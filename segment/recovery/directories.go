@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"millrace/internal/mutant"
 	"millrace/internal/parallel"
@@ -68,8 +69,8 @@ func (d *Directory) CheckDirs() error {
 		}
 		if have := kept[e.name]; have != nil {
 			if have.hasID == e.hasID && (e.hasID || d.relies(e, byName[e.topic])) {
-				d.Faults[e.name] = manifest.Corrupt(e.path(), 0,
-					"a partition of that name is in "+have.root+", too")
+				d.Faults[e.name] = fmt.Errorf("segment: %s: a partition of that name is in %s, too: %w", e.path(),
+					have.root, syscall.EEXIST)
 				continue
 			}
 			if have.hasID || !e.hasID { // the other was torn before anything relied on it
