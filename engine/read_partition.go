@@ -117,7 +117,7 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 		} else {
 			id = c.shard.ReadWithin(part.Log, r.offset, limit, most, r.stable)
 		}
-		c.results[id] = waiter{sub: s, read: i}
+		c.results[id] = waiter{part: part, sub: s, read: i}
 		r.cold, r.first = true, first
 		s.cold++
 		c.stats.ColdReads++
@@ -192,8 +192,7 @@ func (b *readTable) readCold(c *Core, s *readSub, i int, r segment.Result) {
 	part := c.topics.look(&rd.part, rd.tp)
 	switch {
 	case part == nil:
-	case rd.code == protocol.CorruptMessage && c.replicas.Damaged(&part.Replica),
-		rd.code == protocol.OffsetOutOfRange && !c.sure(part):
+	case rd.code == protocol.OffsetOutOfRange && !c.sure(part):
 		rd.code = protocol.NotLeaderOrFollower
 	case rd.bytes == 0 && rd.code == protocol.None:
 		if b.watch(s, i, part); blocked || s.pinBlocked { // else there is nothing whole within the limits

@@ -152,7 +152,7 @@ func (s services) Cut(r *replica.Replica, from int64) {
 // Read is part of replica.Core.
 func (s services) Read(r *replica.Replica, from, limit int64, most int, then func(segment.Result)) {
 	id := s.c.shard.Read(r.Log, from, limit, most, false)
-	s.c.results[id] = waiter{fn: func(_ *Core, got segment.Result) { then(got) }}
+	s.c.results[id] = waiter{part: s.c.topics.partitionOf(r.Log), fn: func(_ *Core, got segment.Result) { then(got) }}
 }
 
 // Throttled is part of replica.Core.

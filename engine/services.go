@@ -96,7 +96,7 @@ func (l local) Find(time int64, then func(r segment.Result)) {
 	} else {
 		id = l.c.shard.FindTime(l.p.Log, time)
 	}
-	l.c.results[id] = waiter{fn: func(_ *Core, r segment.Result) { then(r) }}
+	l.c.results[id] = waiter{part: l.p, fn: func(_ *Core, r segment.Result) { then(r) }}
 }
 
 // DeleteBefore is part of admin.Partition.
@@ -228,10 +228,8 @@ func (l local) Read(offset, end int64, then func(batches []byte, ok bool)) {
 	case segment.InMemory:
 		later(c.copied(exts), true)
 	case segment.Cold:
-		c.results[c.shard.Read(p.Log, offset, end, loadPiece, false)] = waiter{fn: func(c *Core, r segment.Result) {
-			if r.Code == protocol.CorruptMessage {
-				c.replicas.Damaged(&p.Replica)
-			}
+		id := c.shard.Read(p.Log, offset, end, loadPiece, false)
+		c.results[id] = waiter{part: p, fn: func(c *Core, r segment.Result) {
 			if len(r.Extents) == 0 && !p.gone && p.Leads() {
 				c.log.Error("a coordinator's records cannot be read", "topic", p.topic.meta.Name,
 					"partition", p.tp.Partition, "offset", offset, "code", r.Code.String())

@@ -116,7 +116,7 @@ func (s *sharePart) bytesFrom(c *Core, from, limit int64, bound int) (n int) {
 func (s *sharePart) readCold(c *Core, r *shareRead, from, limit int64, most int, then func(c *Core)) {
 	s.reading = true
 	id := c.shard.Read(s.part.Log, from, limit, max(most, 1), s.set.committed)
-	c.results[id] = waiter{fn: func(c *Core, got segment.Result) {
+	c.results[id] = waiter{part: s.part, fn: func(c *Core, got segment.Result) {
 		s.reading = false
 		data := c.copied(got.Extents)
 		switch {

@@ -5,6 +5,7 @@ import (
 	"millrace/internal/arena"
 	"millrace/internal/clock"
 	"millrace/netio"
+	"millrace/protocol"
 	"millrace/segment"
 )
 
@@ -29,6 +30,7 @@ type partitions struct {
 // waiter is who asked storage to read or to search, by the id that storage gave: the result comes in a
 // later turn.
 type waiter struct {
+	part *partition
 	sub  *readSub // with its read's number, or
 	read int
 	fn   func(c *Core, r segment.Result)
@@ -46,6 +48,9 @@ func (c *Core) settle() {
 	for _, r := range c.shard.Results(c.now) {
 		w := c.results[r.ID]
 		delete(c.results, r.ID)
+		if r.Code != protocol.None && w.part != nil && !w.part.gone && c.replicas.ReadFailed(&w.part.Replica, r.Code) {
+			r.Code = protocol.NotLeaderOrFollower
+		}
 		if w.fn != nil {
 			w.fn(c, r)
 		} else if w.sub != nil {

@@ -18,4 +18,5 @@
 //	I2  An ack covers all records messages up to one. Who has not taken one of them has said stop before.
 //	I3  A follower asks only when all of its log is durable, and takes High only while it follows.
 //	I4  A replica that is emptied is neither in sync nor an eligible leader.
+//	I5  A damaged one is emptied only when a leader has answered whose own copy is in service.
 package replica

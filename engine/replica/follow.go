@@ -66,7 +66,7 @@ func (s *Set) ask(r *Replica) {
 	f, p, l := &r.follow, r.Meta(), r.Log
 	leader := s.core.Image().Broker(p.Leader)
 	if s.stopped || leader == nil || leader.ID == s.o.Self.ID || !s.registered() || s.now.Mono < f.retry ||
-		l.Frozen() || l.Fault() != nil || r.health.damaged || !slices.Contains(p.Replicas, s.o.Self.ID) ||
+		l.Frozen() || !r.mayAsk() || !slices.Contains(p.Replicas, s.o.Self.ID) ||
 		l.Marks().Durable < l.Marks().End || s.o.Shard.Durable() < f.stored { // I3
 		return
 	}
@@ -86,6 +86,9 @@ func (s *Set) ask(r *Replica) {
 	f.state, f.stream, f.number = asking, s.source(leader.ID, core), s.wants
 	f.stream.replicas[f.number] = r
 	m := want{number: f.number, of: l.TP, epoch: p.LeaderEpoch, brokerEpoch: s.o.Self.Epoch, Want: r.Rules().Want()}
+	if r.health.damaged {
+		m.Want = replication.Want{LastEpoch: -1} // none of what it has counts
+	}
 	m.fields(f.stream.link.Begin(kindWant))
 	f.stream.link.End(nil)
 }
@@ -166,6 +169,10 @@ func (s *Set) answered(r *Replica, m *answer) {
 		s.unfollow(r, false)
 		return
 	}
+	if r.health.damaged {
+		s.renew(r)
+		return
+	}
 	verdict, to := r.Rules().Take(m.Answer)
 	if verdict == replication.Follow {
 		f.state = follows
@@ -239,7 +246,7 @@ func (s *Set) append(r *Replica, m *records, payload []byte) bool {
 		shard.Begin(l, first)
 	case first != end: // this log was cut at its start, within a batch
 		s.unfollow(r, true)
-		s.Damaged(r)
+		s.damaged(r)
 		return false
 	}
 	for l.Marks().End < m.to {

@@ -126,7 +126,8 @@ func (f *feed) answer() {
 		return
 	}
 	if r == nil || !r.leads || r.paused || r.Meta().LeaderEpoch != f.want.epoch && !mutant.AnyEpoch ||
-		!slices.Contains(r.Meta().Replicas, k.link.Node) || k.link.Node == s.o.Self.ID {
+		!slices.Contains(r.Meta().Replicas, k.link.Node) || k.link.Node == s.o.Self.ID ||
+		r.Log.Fault() != nil && f.want.Next == 0 { // I5; who has it all may join, and then take over
 		k.parked = append(k.parked, f)
 		return
 	}
@@ -139,7 +140,7 @@ func (f *feed) answer() {
 	if m.Verdict == replication.Conflict {
 		s.say(s.o.Log.Error, "a leader lacks committed records that a follower has", r, "follower", k.link.Node,
 			"committed", f.want.Committed, "end", r.Log.Marks().End)
-		s.Damaged(r)
+		s.damaged(r)
 	}
 	if m.Verdict != replication.Follow {
 		f.end(false)
@@ -246,8 +247,6 @@ func (f *feed) read(got segment.Result, limit int64) {
 		for _, e := range got.Extents {
 			s.o.Pool.Release(e.Buf)
 		}
-	case got.Code == protocol.CorruptMessage:
-		s.Damaged(f.of)
 	case got.Code == protocol.None:
 		f.send(got.Extents, limit)
 		f.enqueue()

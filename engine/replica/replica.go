@@ -2,10 +2,8 @@ package replica
 
 import (
 	"slices"
-	"time"
 
 	"millrace/internal/clock"
-	"millrace/protocol"
 	"millrace/raftmeta"
 	"millrace/replication"
 	"millrace/segment"
@@ -140,76 +138,11 @@ func (r *Replica) LowWatermark() int64 {
 // cut truncates the log. The core assigns the replica again when that is done.
 func (s *Set) cut(r *Replica, to int64, why string) {
 	m := r.Log.Marks()
-	if m.End == 0 || r.Log.Fault() != nil || !s.o.Shard.Truncate(r.Log, to) {
+	if m.End == 0 || r.Log.Fault() != nil && !r.Log.Damaged() || !s.o.Shard.Truncate(r.Log, to) {
 		return
 	}
 	s.Stats.Truncations++
 	r.saved, r.follow.high = 0, 0
 	s.say(s.o.Log.Info, "a replica is truncated", r, "why", why, "to", max(to, 0), "end", m.End, "high", m.High)
 	s.core.Cut(r, to)
-}
-
-// health is why a replica wants out of the in-sync set.
-type health struct {
-	damaged bool          // it is to be fetched anew
-	full    bool          // it leads, and has no room
-	asking  bool          // the quorum
-	out     bool          // which has agreed
-	mended  clock.Instant // it is not fetched anew before
-}
-
-// mendEach bounds how often a replica is fetched anew: a disk that goes on damaging it wants an operator.
-const mendEach = time.Hour
-
-// Damaged says that a replica is not what was written. If another is in sync, it gives way and is fetched anew: true.
-func (s *Set) Damaged(r *Replica) bool {
-	if s.dispensable(r) && !r.health.damaged && s.now.Mono >= r.health.mended {
-		r.health.damaged, r.health.out = true, false
-		s.unfollow(r, true)
-		s.watch(r)
-	}
-	return r.health.damaged
-}
-
-func (s *Set) dispensable(r *Replica) bool {
-	return slices.ContainsFunc(r.Meta().ISR, func(id protocol.NodeID) bool { return id != s.o.Self.ID })
-}
-
-// Full says that a leader had no room for records. It gives way if enough others are in sync.
-func (s *Set) Full(r *Replica) {
-	if r.shared && len(r.Meta().ISR) > s.core.Image().Policy(r.topic).Min(r.Meta()) {
-		r.health.full = true
-		s.watch(r)
-	}
-}
-
-// mend does what the health of a replica asks for; true: there is nothing.
-func (s *Set) mend(r *Replica) (rest bool) {
-	h, aside := &r.health, r.Log.Fault() != nil
-	if aside {
-		s.unfollow(r, true)
-	}
-	lost := h.damaged || aside
-	switch {
-	case h.asking:
-	case h.damaged && h.out:
-		if !r.leads { // I4; else an unclean election has found no better one
-			s.cut(r, segment.Nothing, "it is damaged")
-		}
-		*h = health{mended: s.now.Mono.Add(mendEach)}
-	case lost && !h.out || h.full:
-		cmd := raftmeta.Resign{Broker: s.o.Self, Of: r.Log.TP, Lost: lost}
-		if !s.dispensable(r) {
-			h.damaged, h.full = false, false // it is the best there is
-			return true
-		}
-		h.asking, h.full = true, false
-		s.say(s.o.Log.Warn, "a replica gives way to the others", r, "damaged", lost, "disk_full", !lost)
-		s.core.Propose(cmd, func(o raftmeta.Outcome, err error) {
-			h.asking, h.out = false, lost && err == nil && o.Code() == protocol.None
-		})
-	default:
-		return true
-	}
-	return false
 }

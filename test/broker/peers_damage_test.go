@@ -1,0 +1,84 @@
+package broker
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+func (c trio) firstSegment(node, partition int) string {
+	return filepath.Join(c.Nodes[node].Data, "log", "plain-"+strconv.Itoa(partition), "00000000000000000000.log")
+}
+
+// To delete a replica's directory is how operators of Kafka have it fetched anew.
+func TestLostFilesAreFetchedAnew(t *testing.T) {
+	c := planTrio(t).start()
+	check := c.written("-r 3")
+	must(t, c.Stop())
+	must(t, os.RemoveAll(filepath.Dir(c.firstSegment(0, 0))))
+	must(t, os.RemoveAll(filepath.Dir(c.firstSegment(1, 1))))
+	must(t, os.Remove(c.firstSegment(2, 2)))
+	must(t, os.Truncate(c.firstSegment(0, 3), 5000))
+	must(t, os.Remove(c.firstSegment(1, 3)))
+	c.start()
+	await(t, "all have given way, and are back", func() bool {
+		for _, n := range c.Nodes {
+			if !strings.Contains(n.Log(), "a replica is truncated") {
+				return false
+			}
+		}
+		return c.inSync() == 12
+	})
+	check()
+	must(t, c.Stop())
+	for p := range 4 {
+		copies := map[string]bool{}
+		for node := range c.Nodes {
+			b, err := os.ReadFile(c.firstSegment(node, p))
+			must(t, err)
+			copies[string(b)] = true
+		}
+		if len(copies) != 1 {
+			t.Errorf("the replicas of partition %d differ", p)
+		}
+	}
+}
+
+func TestReplicasStayWhereNoneIsWhole(t *testing.T) {
+	c := planTrio(t).start()
+	c.written("-r 3")
+	must(t, c.Stop())
+	for node := range c.Nodes {
+		must(t, os.Truncate(c.firstSegment(node, 0), 5000))
+	}
+	for _, n := range c.Nodes {
+		must(t, c.Launch(t.Context(), n))
+	}
+	await(t, "two give way", func() bool { return c.inSync() == 10 })
+	c.do("topic create later -p 3 -r 3")
+	for p, w := int32(0), newCluster(t, c.Nodes[0].Addr); p < 3; p++ {
+		w.produce("later", p, 10, 10) // so every follower has been heard by every leader since
+	}
+	must(t, c.Stop())
+	for node := range c.Nodes {
+		if info, err := os.Stat(c.firstSegment(node, 0)); err != nil || info.Size() != 5000 {
+			t.Errorf("what node %d had left is gone: %v", node+1, err)
+		}
+	}
+}
+
+// inSync counts the replicas that are.
+func (c trio) inSync() (n int) {
+	m, err := c.Nodes[0].Metadata()
+	if err != nil {
+		return 0
+	}
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			n += len(p.ISR)
+		}
+	}
+	return n
+}
