@@ -304,7 +304,7 @@ func (b *brokerRun) config() engine.Config {
 		"log.cleaner.threads": fmt.Sprint(1 + b.rng.IntN(2))}
 	maps.Copy(cfg.Static, groupSettings())
 	cfg.Failpoint = func(name string) { b.reached[name]++ }
-	cfg.Log = watchedLog("broker")
+	cfg.Log = watchedLog("broker", never)
 	cfg.Seed = b.rng.Uint64() | 1
 	cfg.MemoryBytes = int64(cfg.Cores) * (48 << 20)
 	cfg.CacheBytes = int64(cfg.Cores) * (1 << 20)
@@ -313,7 +313,7 @@ func (b *brokerRun) config() engine.Config {
 	cfg.OffsetsPartitions = 4
 	cfg.Groups.InitialRebalanceDelayMs = 0
 	if b.little != nil {
-		b.shrink(&cfg)
+		shrink(&cfg, b.little)
 	}
 	return cfg
 }

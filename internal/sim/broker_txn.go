@@ -112,7 +112,7 @@ func (b *brokerRun) inquire() []standing {
 			}
 		})
 		for i := range now {
-			who.ask(positionOf(b.ledger, b.ledger.idOf(i)), func(r kmsg.Response) {
+			who.ask(positionOf(b.ledger.name, b.ledger.idOf(i)), func(r kmsg.Response) {
 				resp, s := r.(*kmsg.OffsetFetchResponse), &now[i]
 				if resp.ErrorCode == 0 && resp.Topics[0].Partitions[0].ErrorCode == 0 && !loading(s.code) &&
 					!strings.HasPrefix(s.state, "Prepare") && s.state != "Ongoing" {

@@ -42,8 +42,8 @@ func newLittle(seed uint64) *rand.Rand {
 }
 
 // shrink leaves a core 5 to 11 MiB for everything.
-func (b *brokerRun) shrink(cfg *engine.Config) {
-	each := 5<<20 + b.little.Int64N(6<<20)
+func shrink(cfg *engine.Config, rng *rand.Rand) {
+	each := 5<<20 + rng.Int64N(6<<20)
 	cfg.MemoryBytes, cfg.CacheBytes = int64(cfg.Cores)*each, int64(cfg.Cores)*each*2/3
 	cfg.JournalFile = 512 << 10
 	cfg.JournalMaxBytes = int64(cfg.Cores) * cfg.JournalFile * 8

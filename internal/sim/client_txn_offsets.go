@@ -12,7 +12,7 @@ import (
 // position asks how far the id is: what is not decided yet may not count.
 func (c *simTxn) position() {
 	b := c.b
-	c.link.ask(positionOf(b.ledger, c.id), func(r kmsg.Response) {
+	c.link.ask(positionOf(b.ledger.name, c.id), func(r kmsg.Response) {
 		resp := r.(*kmsg.OffsetFetchResponse)
 		code := protocol.Code(resp.ErrorCode)
 		if code == protocol.None {
@@ -27,11 +27,11 @@ func (c *simTxn) position() {
 	})
 }
 
-func positionOf(l *ledger, id string) *kmsg.OffsetFetchRequest {
+func positionOf(topic, id string) *kmsg.OffsetFetchRequest {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.SetVersion(7)
 	req.Group, req.RequireStable = id, true
-	req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: l.name, Partitions: []int32{0}}}
+	req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{0}}}
 	return req
 }
 

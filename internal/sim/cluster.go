@@ -3,6 +3,7 @@ package sim
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"runtime/debug"
@@ -38,11 +39,15 @@ type clusterRun struct {
 	pipes []*pipe
 
 	durability segment.Durability
+	little     *rand.Rand // nil: brokers have memory enough
+	also       []string   // log directories beside the first
+	rotten     *modelPart // one of its replicas was damaged
 	parts      []*modelPart
 	healing    bool // there are no more faults
 	ending     bool // clients begin nothing new
 	busy       int  // clients that have not ended
-	transfers  map[string]txnFate
+	txns       []*clusterTxn
+	holders    map[int32]holder // of the partitions of "data"; nil: no group consumes them
 }
 
 // node is a machine.
@@ -57,6 +62,10 @@ type node struct {
 	doom   func()        // strikes when it next has records that are not durable
 	lossy  bool          // it has lost something, and the cluster does not know yet
 
+	fs      *vfs.Faults
+	trouble *disorder
+	rotten  bool // it has cause to speak of damage
+
 	broker   *engine.SimBroker // nil: it is down
 	member   *listMember
 	lfd      int32
@@ -68,7 +77,7 @@ type node struct {
 // RunCluster runs one seed of three or four brokers. An error names the rule that was broken.
 func RunCluster(seed uint64) (res Result, err error) {
 	w := New(seed)
-	c := &clusterRun{w: w, rng: w.Rand(), cut: map[[2]protocol.NodeID]int{}, transfers: map[string]txnFate{}}
+	c := &clusterRun{w: w, rng: w.Rand(), cut: map[[2]protocol.NodeID]int{}}
 	defer func() {
 		for _, n := range c.nodes {
 			w.note(n.w.Trace())
@@ -132,6 +141,9 @@ func (c *clusterRun) found(seed uint64) {
 	if c.rng.IntN(4) == 0 {
 		c.durability = segment.Write
 	}
+	if c.little = newLittle(seed); c.w.Chance(0.4) {
+		c.also = []string{secondDir}
+	}
 	c.list.start(c)
 	for i := range 3 + c.rng.IntN(3)/2 {
 		n := &node{run: c, id: protocol.NodeID(i + 1), w: New(seed<<8 | uint64(i+1))}
@@ -141,13 +153,19 @@ func (c *clusterRun) found(seed uint64) {
 		n.start()
 	}
 	c.check(c.runFor(healPatience, c.allActive), "brokers are not unfenced")
+	c.list.agree(shareConfigs(clusterShares))
 	c.create("data", 2+c.rng.IntN(2))
+	if c.little != nil {
+		c.create("bulk", 3, "retention.bytes", anyOf(c, []string{"-1", "500000"}))
+	}
 	c.create("trim", 1)
+	c.create("churn", 1)
 	c.create("ledger", 2)
 	c.create("keyed", 1, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0.01")
 	c.create("unclean", 1, raftmeta.UncleanElection, "true", raftmeta.MinInSync, "1")
 	c.create(admin.OffsetsTopic, 1, "cleanup.policy", "compact")
 	c.create(admin.TransactionsTopic, 1, "cleanup.policy", "compact")
+	c.create(admin.SharesTopic, 1, "retention.ms", "-1")
 }
 
 func (c *clusterRun) allActive() bool {
@@ -178,7 +196,9 @@ func (c *clusterRun) create(name string, partitions int, configs ...string) {
 
 func (n *node) replaceDisk() {
 	n.w.Disk, n.self = vfs.NewMem(n.run.rng.Uint64()), raftmeta.Identity{}
+	n.fs = vfs.Faulty(n.w.Disk)
 	n.w.Disk.SetDirect(true)
+	n.w.Disk.SetPages(vfs.PageCache(n.run.rng.IntN(3)))
 	n.w.Net.cuts = true
 	binary.BigEndian.PutUint64(n.self.Directory[:], n.run.rng.Uint64()|1)
 }
@@ -187,15 +207,19 @@ func (n *node) config() engine.Config {
 	cfg, rng := engine.Defaults(), n.run.rng
 	cfg.NodeID, cfg.Cores, cfg.Seed = n.id, 1+rng.IntN(2), rng.Uint64()|1
 	cfg.Journals, cfg.Durability = 1+rng.IntN(cfg.Cores), n.run.durability
-	cfg.DataDir, cfg.FS, cfg.Clock = dataDir, n.w.Disk, n.w
-	cfg.Log = watchedLog(fmt.Sprint("node ", n.id))
+	cfg.DataDir, cfg.AlsoDirs, cfg.FS, cfg.Clock = dataDir, n.run.also, n.fs, n.w
+	cfg.Log = watchedLog(fmt.Sprint("node ", n.id), func() bool { return n.rotten || n.trouble.hit() })
 	cfg.Cluster = engine.ClusterConfig{
 		Size: 3, Heartbeat: clusterHeartbeat, Session: clusterSession, Boot: fmt.Sprint(n.boots)}
 	cfg.Static = map[string]string{
 		"log.cleaner.backoff.ms": "200", "log.cleaner.dedupe.buffer.size": "65536", raftmeta.MinInSync: "2",
-		"replica.lag.time.max.ms": "300"}
+		"replica.lag.time.max.ms": "300", "log.retention.check.interval.ms": "200"}
+	maps.Copy(cfg.Static, groupSettings())
 	cfg.MemoryBytes, cfg.CacheBytes = int64(cfg.Cores)*(32<<20), int64(cfg.Cores)<<(12+rng.IntN(9))
 	cfg.JournalFile, cfg.JournalMaxBytes = 256<<10, int64(cfg.Cores)*(2<<20)
+	if n.run.little != nil {
+		shrink(&cfg, n.run.little)
+	}
 	return cfg
 }
 
@@ -224,7 +248,7 @@ func (n *node) start() {
 	c.w.Tally[Lives]++
 	for i, core := range broker.Cores() {
 		broker.Pools()[i].Poison = true
-		n.w.drive(core, n.inspect)
+		n.w.drive(core, n.inspect).ring.Files = n.fs
 	}
 }
 
@@ -238,6 +262,7 @@ func (n *node) crash(power bool) {
 	}
 	n.member.closed, n.member.silent = true, power
 	n.w.Crash(power)
+	n.repair()
 	n.dropPools()
 	n.broker, n.stopping = nil, false
 }
@@ -258,10 +283,19 @@ func (c *clusterRun) finish() {
 	c.runFor(faultMost, never)
 	c.check(c.runFor(healPatience, func() bool { return c.allActive() && c.unsettled(false) == "" }),
 		"under load, after the faults: %s", c.unsettled(false))
+	c.drainShares()
+	if c.holders != nil {
+		c.awaitHolders()
+	}
 	c.ending = true
 	c.check(c.runFor(healPatience, func() bool { return c.busy == 0 && c.unsettled(true) == "" }),
 		"at rest: %d clients wait; %s", c.busy, c.unsettled(true))
 	c.compareAll()
+	c.readPastBadSectors(c.part("data"))
+	for _, n := range c.nodes {
+		c.check(c.runFor(healPatience, func() bool { return n.broker.Left() == "" }),
+			"node %d: of clients that are gone there is left: %s", n.id, n.broker.Left())
+	}
 	for _, n := range c.nodes {
 		n.broker.Stop()
 		c.check(c.runFor(healPatience, func() bool { return n.ended() && n.broker.Settled() }), "a stop takes for ever")

@@ -29,9 +29,19 @@ type modelPart struct {
 	written map[[2]int64]uint32 // CRC by offset and epoch
 	told    map[int64]string    // by offset: acknowledged with acks=all, or read
 	trimmed int64               // as it was acknowledged
+
+	shared map[int64]*sharedRecord // by offset: delivered to the share group; nil: that does not read it
 }
 
 func (p *modelPart) String() string { return fmt.Sprintf("%s-%d", p.topic, p.tp.Partition) }
+
+// unseenEpoch is that of records which retention took in the turn that committed them.
+const unseenEpoch = -1
+
+// hasEpoch says whether a replica may have a committed offset under that epoch.
+func (p *modelPart) hasEpoch(at int64, epoch int32) bool {
+	return p.epochs[at] == epoch || p.epochs[at] == unseenEpoch || p.compacted
+}
 
 // seenReplica is a replica at the last look.
 type seenReplica struct {
@@ -42,7 +52,7 @@ type seenReplica struct {
 // inspect follows a turn.
 func (n *node) inspect() {
 	c := n.run
-	c.check(n.broker.Err() == nil, "node %d leaves: %v", n.id, n.broker.Err())
+	c.check(n.broker.Err() == nil || n.trouble.hit(), "node %d leaves: %v", n.id, n.broker.Err())
 	for _, p := range c.parts {
 		r, core := n.broker.Replica(p.tp)
 		if r == nil {
@@ -68,13 +78,16 @@ func (n *node) inspect() {
 		n.oneWriter(p, r, max(was.marks.End, m.Start), n.broker.Pools()[core])
 		c.check(m.High >= was.marks.High || !r.Leads() || was.epoch != r.Meta().LeaderEpoch,
 			"%v: High of node %d goes back in one epoch", p, n.id)
+		for r.Leads() && !p.unclean && int64(len(p.epochs)) < m.Start {
+			p.epochs = append(p.epochs, unseenEpoch)
+		}
 		for at := max(was.marks.High, m.Start); at < m.High && !p.unclean; at++ {
 			if at >= int64(len(p.epochs)) {
 				c.check(r.Leads() && at == int64(len(p.epochs)), "%v: node %d has High %d, and %d is committed",
 					p, n.id, m.High, len(p.epochs))
 				c.check(len(r.Meta().ISR) >= 2, "%v: MinIsrRecoveryQuorum: %d is committed by %v", p, at, r.Meta().ISR)
 				p.epochs = append(p.epochs, r.Log.Epochs().At(at))
-			} else if e := r.Log.Epochs().At(at); e != p.epochs[at] && !p.compacted {
+			} else if e := r.Log.Epochs().At(at); !p.hasEpoch(at, e) {
 				c.check(false, "%v: LogMatching: node %d has %d of epoch %d, not %d", p, n.id, at, e, p.epochs[at])
 			}
 		}
@@ -115,8 +128,7 @@ func (c *clusterRun) complete(p *modelPart) {
 		if r == nil {
 			continue
 		}
-		if m := r.Log.Marks(); m.Durable < end || !p.compacted && m.Start < end &&
-			r.Log.Epochs().At(end-1) != p.epochs[end-1] {
+		if m := r.Log.Marks(); m.Durable < end || m.Start < end && !p.hasEpoch(end-1, r.Log.Epochs().At(end-1)) {
 			c.check(false, "%v: LeaderCandidateCompleteness: %d is committed, node %d has %+v; %+v", p, end, n.id, m,
 				*meta)
 		}
@@ -151,7 +163,7 @@ func (c *clusterRun) inspectImage(before *raftmeta.Image) {
 
 // tell holds what a client is told of a record against what others were: ConsistentRead.
 func (c *clusterRun) tell(p *modelPart, offset int64, value string) {
-	if p.unclean {
+	if p.unclean || c.list.last().Partition(p.tp) == nil {
 		return
 	}
 	was, known := p.told[offset]
@@ -201,7 +213,7 @@ func (c *clusterRun) compareAll() {
 			start = max(start, r.Log.Marks().Start)
 		}
 		for i, id := range replicas {
-			got := c.readAll(p, c.nodes[id-1], start)
+			got := c.readAll(p, func() *node { return c.nodes[id-1] }, start)
 			if i == 0 {
 				first = got
 			}
@@ -219,20 +231,16 @@ func (c *clusterRun) compareAll() {
 			c.check(visible[value] == 1 || p.topic == "ledger" || p.unclean, "%v: %q is there twice", p, value)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(c.transfers)) {
-		n, how := visible[name], c.transfers[name]
-		c.check(n == 0 && how != committedTxn || n == 2 && how != abortedTxn, "%s is %s, and has %d of 2 records", name,
-			how, n)
-	}
+	c.exactlyOnce(visible)
 }
 
 // readAll is what is committed of a replica; of a compacted one, the last value of each key.
-func (c *clusterRun) readAll(p *modelPart, n *node, at int64) map[int64]string {
+func (c *clusterRun) readAll(p *modelPart, from func() *node, at int64) map[int64]string {
 	got, last, over := map[int64]string{}, map[string]int64{}, false
 	var next func()
 	client := &clusterClient{run: c}
 	next = func() {
-		client.fetch(n, p, at, func(r *batch.Record, value string) {
+		client.fetch(from(), p, at, func(r *batch.Record, value string) {
 			if before, known := last[string(r.Key)]; known && p.compacted {
 				delete(got, before)
 			}
@@ -244,7 +252,8 @@ func (c *clusterRun) readAll(p *modelPart, n *node, at int64) map[int64]string {
 		})
 	}
 	next()
-	c.check(c.runFor(healPatience, func() bool { return over }), "%v: node %d is not read beyond %d", p, n.id, at)
+	c.check(c.runFor(healPatience, func() bool { return over }), "%v: node %d is not read beyond %d", p,
+		from().id, at)
 	client.hangUp()
 	return got
 }

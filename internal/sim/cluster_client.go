@@ -94,7 +94,7 @@ func (k *clusterClient) fetch(n *node, p *modelPart, at int64, each func(r *batc
 			k.run.check(v.CheckCRC(), "%v: a damaged batch is served", p)
 			for it, hide := v.Records(v.RecordBytes()), hidden.hides(v); !hide && it.Next(); {
 				if it.Record.Offset >= at {
-					each(&it.Record, string(bytes.TrimRight(it.Record.Value, " ")))
+					each(&it.Record, unpadded(&it.Record))
 				}
 			}
 			at = v.NextOffset()
@@ -106,9 +106,7 @@ func (k *clusterClient) fetch(n *node, p *modelPart, at int64, each func(r *batc
 // produce sends a batch once.
 func (k *clusterClient) produce(n *node, p *modelPart, v batch.View, acks int16, then func(int64, protocol.Code)) {
 	req := produceTo(p.tp.Topic, p.tp.Partition, v)
-	if req.Acks = acks; v.IsTransactional() {
-		req.TransactionID = new(transferID)
-	}
+	req.Acks = acks
 	k.run.w.Tally[Produced]++
 	k.ask(n, req, func(r kmsg.Response) {
 		if r == nil {
@@ -134,6 +132,8 @@ func (c *clusterRun) batchOf(o batch.Options, values ...string) batch.View {
 	v, _ := b.Finish()
 	return v
 }
+
+func unpadded(r *batch.Record) string { return string(bytes.TrimRight(r.Value, " ")) }
 
 // repeat has a client do something again and again, until the run ends.
 func (c *clusterRun) repeat(pause time.Duration, step func(k *clusterClient, done func())) {

@@ -19,7 +19,7 @@ func (c *clusterRun) fault() {
 	}
 	c.w.After(c.upTo(anyOf(c, []time.Duration{20, 300, 600})*time.Millisecond), c.fault)
 	n, p := anyOf(c, c.nodes), anyOf(c, c.parts)
-	switch c.rng.IntN(20) {
+	switch c.rng.IntN(26) {
 	case 0, 1, 2:
 		n.doom = func() { c.kill(n, c.w.Chance(0.5)) }
 	case 3:
@@ -56,6 +56,14 @@ func (c *clusterRun) fault() {
 		c.reassign(p)
 	case 17:
 		c.seesaw(c.rng.Perm(len(c.nodes)))
+	case 18:
+		c.recreate(c.part("churn"))
+	case 19, 20:
+		c.relocate(n)
+	case 21:
+		c.failDisk(n)
+	case 22, 23:
+		c.rot(n, p)
 	default:
 		c.favour(n)
 	}
@@ -101,7 +109,12 @@ func (c *clusterRun) mayLose(n *node) bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(c.nodes, func(n *node) bool { return n.lossy })
+	return c.rotten == nil && !c.lossy()
+}
+
+// lossy says that a broker has lost something, and the cluster does not know yet.
+func (c *clusterRun) lossy() bool {
+	return slices.ContainsFunc(c.nodes, func(n *node) bool { return n.lossy })
 }
 
 func (c *clusterRun) kill(n *node, power bool) {
@@ -175,7 +188,7 @@ func (c *clusterRun) troubleDisk(n *node) {
 // reassign gives a partition other replicas, or calls that off.
 func (c *clusterRun) reassign(p *modelPart) {
 	to := raftmeta.Target{Of: p.tp}
-	if slices.ContainsFunc(c.nodes, func(n *node) bool { return n.lossy }) {
+	if c.lossy() || p == c.rotten {
 		return
 	}
 	if !c.list.last().Partition(p.tp).Reassigning() || c.w.Chance(0.5) {
@@ -185,4 +198,15 @@ func (c *clusterRun) reassign(p *modelPart) {
 	}
 	c.w.Tally[Reassigned]++
 	c.list.agree(raftmeta.Reassign{Partitions: []raftmeta.Target{to}})
+}
+
+// recreate deletes a topic, and makes another of its name.
+func (c *clusterRun) recreate(p *modelPart) {
+	if replicas, _ := raftmeta.Assign(c.list.last(), 1, 3); replicas == nil || c.lossy() {
+		return
+	}
+	c.w.Tally[Drops]++
+	c.parts = slices.DeleteFunc(slices.Clone(c.parts), func(q *modelPart) bool { return q == p })
+	c.list.agree(raftmeta.DeleteTopics{IDs: []protocol.TopicID{p.tp.Topic}})
+	c.create(p.topic, 1)
 }

@@ -18,17 +18,36 @@ func (c *clusterRun) partsOf(topics ...string) []*modelPart {
 	})
 }
 
+// part is the first of a topic.
+func (c *clusterRun) part(topic string) *modelPart {
+	return c.parts[slices.IndexFunc(c.parts, func(p *modelPart) bool { return p.topic == topic })]
+}
+
 func (c *clusterRun) startClients() {
 	for i, p := range c.partsOf("data", "keyed") {
 		c.writeInOrder(p, int64(1<<40+i))
 	}
-	c.writeLoosely(c.parts[0], 1)
-	c.writeLoosely(c.partsOf("trim")[0], -1)
-	c.writeLoosely(c.partsOf("unclean")[0], 1)
+	c.writeLoosely("data", 1)
+	c.writeLoosely("trim", -1)
+	c.writeLoosely("unclean", 1)
+	c.writeLoosely("churn", -1)
 	c.read()
-	c.trim(c.partsOf("trim")[0])
-	c.commit(c.partsOf(admin.OffsetsTopic)[0])
-	c.transfer(c.partsOf(admin.TransactionsTopic)[0], c.partsOf("ledger"))
+	c.trim(c.part("trim"))
+	c.commit(c.part(admin.OffsetsTopic))
+	c.transact("modern", true, 20*time.Millisecond)
+	c.transact("older", false, 20*time.Millisecond)
+	if c.w.Chance(0.3) {
+		c.transact(anyOf(c, []string{"modern", "older"}), c.w.Chance(0.5), 300*time.Millisecond)
+	}
+	if c.little != nil {
+		c.crowd()
+	}
+	if c.w.Chance(0.5) {
+		c.share()
+	}
+	if c.w.Chance(0.5) {
+		c.consume()
+	}
 }
 
 // writeInOrder is an idempotent producer with up to three batches on their way, which it sends until they are taken.
@@ -72,11 +91,18 @@ func (c *clusterRun) rightful(n *node, p *modelPart) bool {
 	return r != nil && r.Leads() && r.Meta().LeaderEpoch == c.list.last().Partition(p.tp).LeaderEpoch
 }
 
+// term tells later whether a broker has been the rightful leader all the time. What any other one says may be old.
+func (c *clusterRun) term(n *node, p *modelPart) (current func() bool) {
+	epoch, rightful := c.list.last().Partition(p.tp).LeaderEpoch, c.rightful(n, p)
+	return func() bool { return rightful && epoch == c.list.last().Partition(p.tp).LeaderEpoch }
+}
+
 // writeLoosely is a producer that sends nothing again, and stays with a broker for as long as that takes its records.
-func (c *clusterRun) writeLoosely(p *modelPart, acks int16) {
-	count, n := 0, c.leader(p)
+func (c *clusterRun) writeLoosely(topic string, acks int16) {
+	count, n := 0, c.leader(c.part(topic))
 	c.repeat(25*time.Millisecond, func(k *clusterClient, done func()) {
 		count++
+		p := c.part(topic)
 		value, sent := fmt.Sprint(p, "/", count), c.w.now.Mono
 		k.produce(n, p, c.batchOf(batch.Options{}, value, value+"+"), acks, func(offset int64, code protocol.Code) {
 			switch {
@@ -129,7 +155,7 @@ func (c *clusterRun) commit(p *modelPart) {
 	group, acked, next := 0, int64(-1), int64(0)
 	c.repeat(15*time.Millisecond, func(k *clusterClient, done func()) {
 		n, name := c.leader(p), fmt.Sprint("group-", group)
-		epoch, rightful := c.list.last().Partition(p.tp).LeaderEpoch, c.rightful(n, p)
+		current := c.term(n, p)
 		fetch := &kmsg.OffsetFetchRequest{Version: 7, Group: name,
 			Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "data", Partitions: []int32{0}}}}
 		k.ask(n, fetch, func(r kmsg.Response) {
@@ -139,8 +165,7 @@ func (c *clusterRun) commit(p *modelPart) {
 				return
 			}
 			told := got.Topics[0].Partitions[0].Offset
-			c.check(told >= acked || !rightful || epoch != c.list.last().Partition(p.tp).LeaderEpoch,
-				"a commit goes back from %d to %d", acked, told)
+			c.check(told >= acked || !current(), "a commit goes back from %d to %d", acked, told)
 			next++
 			k.ask(n, &kmsg.OffsetCommitRequest{Version: 8, Group: name, Generation: -1,
 				Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "data",
@@ -154,68 +179,6 @@ func (c *clusterRun) commit(p *modelPart) {
 				}
 				done()
 			})
-		})
-	})
-}
-
-// txnFate is what a client knows of its transaction.
-type txnFate string
-
-const (
-	abortedTxn   txnFate = "aborted"
-	doubtfulTxn  txnFate = "in doubt"
-	committedTxn txnFate = "committed"
-
-	transferID = "transfers"
-)
-
-// transfer writes one record to each of two partitions in a transaction, and begins anew after any failure.
-func (c *clusterRun) transfer(coordinator *modelPart, to []*modelPart) {
-	pid, epoch := int64(-1), int16(0)
-	end := func(k *clusterClient, name string, done func()) {
-		req := &kmsg.EndTxnRequest{Version: 5, TransactionalID: transferID, ProducerID: pid, ProducerEpoch: epoch}
-		if req.Commit = c.w.Chance(0.7); req.Commit {
-			c.transfers[name] = doubtfulTxn
-		}
-		k.ask(c.leader(coordinator), req, func(r kmsg.Response) {
-			pid = -1
-			if got, _ := r.(*kmsg.EndTxnResponse); got != nil && got.ErrorCode == 0 {
-				c.w.Tally[Transactions]++
-				if pid, epoch = got.ProducerID, got.ProducerEpoch; req.Commit {
-					c.transfers[name] = committedTxn
-				}
-			}
-			done()
-		})
-	}
-	var write func(k *clusterClient, name string, left []*modelPart, done func())
-	write = func(k *clusterClient, name string, left []*modelPart, done func()) {
-		o := batch.Options{Idempotent: true, Transactional: true, ProducerID: pid, ProducerEpoch: epoch}
-		k.produce(c.leader(left[0]), left[0], c.batchOf(o, name), -1, func(_ int64, code protocol.Code) {
-			switch {
-			case code != protocol.None:
-				pid = -1
-				done()
-			case len(left) > 1:
-				write(k, name, left[1:], done)
-			default:
-				end(k, name, done)
-			}
-		})
-	}
-	c.repeat(20*time.Millisecond, func(k *clusterClient, done func()) {
-		if pid >= 0 {
-			name := fmt.Sprint("transfer-", len(c.transfers))
-			c.transfers[name] = abortedTxn
-			write(k, name, to, done)
-			return
-		}
-		k.ask(c.leader(coordinator), &kmsg.InitProducerIDRequest{Version: 5, TransactionalID: new(transferID),
-			TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1}, func(r kmsg.Response) {
-			if got, _ := r.(*kmsg.InitProducerIDResponse); got != nil && got.ErrorCode == 0 {
-				pid, epoch = got.ProducerID, got.ProducerEpoch
-			}
-			done()
 		})
 	})
 }

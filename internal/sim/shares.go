@@ -70,14 +70,7 @@ func newShareGroup(b *brokerRun, create func(string, int, ...raftmeta.Config) *d
 	create("__share_group_state", 1+rng.IntN(3), raftmeta.Config{Name: "retention.ms", Value: "-1"},
 		raftmeta.Config{Name: "segment.bytes", Value: fmt.Sprint(16 << (10 + rng.IntN(4)))})
 	for term := range shareTerms {
-		propose(raftmeta.SetConfigs{Resources: []raftmeta.ResourceEdits{{
-			Resource: raftmeta.Resource{Type: raftmeta.ResourceGroup, Name: shareName(term)},
-			Edits: []raftmeta.ConfigEdit{
-				{Name: "share.auto.offset.reset", Value: "earliest"},
-				{Name: "share.isolation.level", Value: "read_committed"},
-				{Name: "share.delivery.count.limit", Value: fmt.Sprint(shareLimit)},
-			},
-		}}})
+		propose(shareConfigs(shareName(term)))
 	}
 	g := &shareGroup{topics: []string{b.topics[0].name}}
 	add := func(topic protocol.TopicID, index int32, p sharedPart) {
@@ -97,6 +90,17 @@ func newShareGroup(b *brokerRun, create func(string, int, ...raftmeta.Config) *d
 		g.members = append(g.members, newSharer(b, g))
 	}
 	return g
+}
+
+func shareConfigs(group string) raftmeta.Command {
+	return raftmeta.SetConfigs{Resources: []raftmeta.ResourceEdits{{
+		Resource: raftmeta.Resource{Type: raftmeta.ResourceGroup, Name: group},
+		Edits: []raftmeta.ConfigEdit{
+			{Name: "share.auto.offset.reset", Value: "earliest"},
+			{Name: "share.isolation.level", Value: "read_committed"},
+			{Name: "share.delivery.count.limit", Value: fmt.Sprint(shareLimit)},
+		},
+	}}}
 }
 
 // shareName is the group's after so many power losses that may have taken what was acknowledged.

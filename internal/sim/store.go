@@ -224,7 +224,7 @@ func (s *store) settleDisk() {
 }
 
 func (s *store) options() segment.Options {
-	log := watchedLog("storage")
+	log := watchedLog("storage", never)
 	if s.trying {
 		log = slog.New(slog.DiscardHandler)
 	}

@@ -115,6 +115,7 @@ const (
 	Paused
 	Emptied
 	Squeezed
+	Rotten
 
 	// Of a secured broker.
 	Logins
@@ -160,6 +161,7 @@ var counterNames = [numCounters]string{
 
 	"leaders changed", "eligible replicas elected", "unclean elections", "reassignments", "proposals without an answer",
 	"times without a quorum", "network partitions", "brokers paused", "disks replaced", "disks full",
+	"replicas damaged",
 	"logins by SASL", "requests of guests allowed", "requests of guests denied", "TLS records changed on their way",
 	"answers with a throttle time",
 }
@@ -231,7 +233,7 @@ var Scenarios = []Scenario{
 		Must: []Counter{
 			Acked, Consumed, Commits, Trims, Transactions, Truncated, PowerLosses, Kills, CleanStops, Hiccups, Jumps,
 			Elected, Eligible, Unclean, Reassigned, Undecided, Leaderless, Partitioned, Paused, Emptied, Squeezed,
-			Populated,
+			Populated, Drops, Fenced, Handed, Shared, Redelivered, Settled, Greedy, Rotten, JournalErrors,
 		},
 	},
 	{
