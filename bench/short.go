@@ -54,6 +54,8 @@ func produceShort(b *brokers) []*record.Load {
 		short("large", largeTitle, builds, goal(record.CPUPerMillion), largeGoal(), goal(record.Bytes),
 			goal(record.P99)),
 		half,
+		short("deep", "100 B × 150 per batch, 8 × 5 in flight", builds, goal(record.Messages),
+			goal(record.CPUPerMillion), goal(record.P99)),
 	}
 }
 

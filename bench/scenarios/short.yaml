@@ -13,6 +13,8 @@ loads:
      size: 1024, max-bytes: 8GB}
   - {name: half, mode: produce, topic: short, create: true, delete: true, connections: 4, in-flight: 64, batch: 64,
      rate: 50% of batch}
+  # Eight producers with the batches and the window of Kafka's defaults.
+  - {name: deep, mode: produce, topic: short, create: true, delete: true, connections: 8, in-flight: 5, batch: 150}
   # Far more in flight than storage takes at a time.
   - {name: many-large, mode: produce, topic: short, create: true, delete: true, connections: 500, in-flight: 1,
      batch: 900, size: 1000, warmup: 2s}

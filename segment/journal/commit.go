@@ -148,6 +148,7 @@ func (j *Journal) Commit(now clock.Instant) (w Op, ok bool) {
 	}
 	j.fill()
 	g := j.gather
+	j.pace.bytes = g.n + g.placed
 	if g.n == 0 || g.entries == 0 || now < j.begins() {
 		return w, false
 	}

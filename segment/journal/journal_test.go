@@ -313,6 +313,19 @@ func TestPace(t *testing.T) {
 	}
 }
 
+func TestMuchGoesInParts(t *testing.T) {
+	const began, entry = clock.Instant(1_000_000), 16 << 10
+	for _, c := range []struct {
+		entries, peak int
+		waits         bool
+	}{{8, 40, false}, {7, 40, true}, {8, 31, true}} {
+		p := pace{mean: paceMost / 4, peak: c.peak, pipelined: c.entries, bytes: c.entries * entry}
+		if waits := p.next(began, c.entries) > began; waits != c.waits {
+			t.Errorf("%d of %d entries wait for more: %t", c.entries, c.peak, waits)
+		}
+	}
+}
+
 // TestPatience: clients that send on without waiting have fewer commits, unless their windows are full, or one who waits
 // is among them.
 func TestPatience(t *testing.T) {

@@ -10,7 +10,8 @@ import (
 // then lets all of it wait. So the disk rests for as long as it has worked, and the next commit grows. But
 // when nearly all who append wait already, it begins at once: nothing more would come. Where many entries come, and
 // all from clients that do not wait for answers, the disk rests longer: that takes nothing from their rate.
-// Where few come, a rest would gather nothing, however many a stall has left waiting.
+// Where few come, a rest would gather nothing, however many a stall has left waiting. And where much is on
+// its way it goes in parts: for all at once, clients, core and disk would work one after the other.
 
 const (
 	// paceMost is how long after the begin of a commit the next one begins at the latest.
@@ -21,6 +22,8 @@ const (
 	paceOver = 2 * paceMost
 	// paceSparse is the mean time between entries above which none waits for another.
 	paceSparse = paceMost / 3
+	// Where the peak is paceMuch bytes, a commit of pacePart waits for no more (decision 0070).
+	paceMuch, pacePart = 512 << 10, 128 << 10
 
 	paceWeight = 8  // a commit moves the mean by 1/8 of the difference
 	paceForget = 32 // and takes 1/32 off the peak
@@ -40,6 +43,7 @@ type pace struct {
 	owed       int           // what is yet to be taken off the peak, in 1/paceForget
 
 	pipelined int // entries of the gathering commit
+	bytes     int // of all its entries
 	timed     int // patient commits in a row that began by the clock, up to paceSure
 	rested    int // commits that were followed by a rest, less the others, within ±paceVotes
 }
@@ -76,9 +80,9 @@ func (p *pace) patient(entries int) bool { return p.pipelined >= entries && p.pe
 // stall.
 func (p *pace) rests() bool { return p.rested > 0 }
 
-// enough says that nearly all who append wait, or that the others are far away.
+// enough says that nearly all who append wait, or a good part of much, or that the others are far away.
 func (p *pace) enough(entries int) bool {
-	if p.apart > paceSparse {
+	if p.apart > paceSparse || p.bytes >= pacePart && p.bytes*p.peak >= paceMuch*entries {
 		return true
 	}
 	missing := p.peak / paceRest
