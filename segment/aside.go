@@ -14,6 +14,9 @@ import (
 
 // setAside ends the service of one log.
 func (s *Shard) setAside(l *Log, err error) {
+	if l.fault != nil && vfs.OfName(err) { // so it is not Damaged, and nobody tries to empty it again and again
+		l.fault = err
+	}
 	if l.fault != nil || l.dropped {
 		return
 	}

@@ -17,7 +17,7 @@ type watcher struct {
 	excused func() bool // something was done to its disk
 }
 
-var falseAlarm = regexp.MustCompile(`(is|are) damaged|damaged=true|lacks committed`)
+var falseAlarm = regexp.MustCompile(`(is|are) damaged|lacks committed`)
 
 func (w watcher) Write(line []byte) (int, error) {
 	if falseAlarm.Match(line) && !w.excused() {
