@@ -78,7 +78,7 @@ func (n *node) inspect() {
 		n.oneWriter(p, r, max(was.marks.End, m.Start), n.broker.Pools()[core])
 		c.check(m.High >= was.marks.High || !r.Leads() || was.epoch != r.Meta().LeaderEpoch,
 			"%v: High of node %d goes back in one epoch", p, n.id)
-		for r.Leads() && !p.unclean && int64(len(p.epochs)) < m.Start {
+		for r.Leads() && p.topic == "bulk" && int64(len(p.epochs)) < m.Start { // no other has retention.bytes
 			p.epochs = append(p.epochs, unseenEpoch)
 		}
 		for at := max(was.marks.High, m.Start); at < m.High && !p.unclean; at++ {
