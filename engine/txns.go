@@ -175,8 +175,11 @@ func toTxn[R any](c *Core, rq *request.Request, id string, req R,
 // askTxn is Runtime.Ask for a request of one transactional id. A coordinator that was replaced knows an old state of
 // it, and would fence its rightful producer.
 func (c *Core) askTxn(id string, reply func(kmsg.Response), ask func(txn.Token, *txn.Effects)) {
-	part := c.topics.find(c.txns.partitionOf(c, id))
-	if c.others == nil || part == nil || mutant.FenceUnasked {
+	var part *partition
+	if c.others != nil {
+		part = c.topics.find(c.txns.partitionOf(c, id))
+	}
+	if part == nil || mutant.FenceUnasked {
 		c.txns.Ask(reply, ask)
 		return
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"slices"
 	"sort"
 	"strings"
 
@@ -164,10 +163,7 @@ func checkFile(files vfs.FS, name string, least int64) error {
 // by a turn of which nothing became durable.
 func (op *opening) clearStale(l *Log, names []string, wanted map[string]bool) error {
 	for _, n := range names {
-		known := slices.ContainsFunc(partdir.Endings[:], func(e string) bool {
-			return strings.HasSuffix(n, e)
-		})
-		if wanted[n] || !known && !strings.HasSuffix(n, partdir.Deleted) {
+		if wanted[n] || !partdir.OfSegment(n) && !strings.HasSuffix(n, partdir.Deleted) {
 			continue
 		}
 		err := op.removeStale(filepath.Join(l.dir(), n))

@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
-	"slices"
 
 	"millrace/internal/mutant"
 	"millrace/internal/vfs"
@@ -97,8 +96,7 @@ func (x *shortening) clearStale() error {
 	return x.owners.In(x.files, dir, x.log.TP.Topic, false, func() error {
 		names, err := x.files.List(dir)
 		for _, name := range names {
-			ours := slices.Contains(partdir.Endings[:], filepath.Ext(name))
-			if err == nil && ours && !wanted[name] {
+			if err == nil && partdir.OfSegment(name) && !wanted[name] {
 				err = x.files.Remove(filepath.Join(dir, name))
 			}
 		}

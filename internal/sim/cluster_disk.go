@@ -3,7 +3,6 @@ package sim
 import (
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 
@@ -11,6 +10,7 @@ import (
 
 	"millrace/internal/vfs"
 	"millrace/segment"
+	"millrace/segment/partdir"
 )
 
 // What happens to the files of one broker in a cluster.
@@ -20,7 +20,7 @@ const secondDir = "/also"
 
 // relocate sends replicas to one of the log directories.
 func (c *clusterRun) relocate(n *node) {
-	dir := kmsg.AlterReplicaLogDirsRequestDir{Dir: path.Join(anyOf(c, []string{dataDir, secondDir}), "log")}
+	dir := kmsg.AlterReplicaLogDirsRequestDir{Dir: partdir.Root(anyOf(c, []string{dataDir, secondDir}))}
 	for _, p := range c.parts {
 		if c.w.Chance(0.3) {
 			dir.Topics = append(dir.Topics,
@@ -59,18 +59,18 @@ func (n *node) repair() {
 // rot damages records that all replicas have, while their broker is down: once in a run. From then on no other copy of
 // them is taken away.
 func (c *clusterRun) rot(n *node, p *modelPart) {
-	meta, dir := c.list.last().Partition(p.tp), path.Join(dataDir, "log", p.String())
+	meta, dir := c.list.last().Partition(p.tp), partdir.Path(dataDir, p.topic, p.tp.Partition)
 	names, _ := n.w.Disk.List(dir)
-	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".log") })
+	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, partdir.Log) })
 	if c.rotten != nil || len(names) < 2 || len(meta.ISR) < 3 || meta.Reassigning() || n.broker == nil ||
 		!c.mayLose(n) {
 		return
 	}
 	i := c.rng.IntN(len(names) - 1)
-	next, _ := strconv.Atoi(strings.TrimSuffix(names[i+1], ".log"))
+	next, _ := partdir.BaseOf(names[i+1])
 	c.kill(n, false)
 	name := path.Join(dir, names[i])
-	if file, err := n.w.Disk.Stat(name); err == nil && file.Size() > 0 && next <= len(p.epochs) {
+	if file, err := n.w.Disk.Stat(name); err == nil && file.Size() > 0 && next <= int64(len(p.epochs)) {
 		c.check(c.damage(n.w.Disk, name, c.rng.Int64N(file.Size())) == nil, "%s cannot be changed", name)
 		c.rotten, n.rotten = p, true
 		c.w.Tally[Rotten]++

@@ -41,8 +41,10 @@ type largeBuffer struct {
 // borrowInflated is Inflate into memory that is valid until free is called. Of LZ4 it takes one frame as Kafka reads
 // it, where the library would take more.
 func (v View) borrowInflated(limit int) (plain []byte, free func(), err error) {
-	if _, whole := frameLZ4(v.RecordBytes()); v.Codec() == LZ4 && !whole {
-		return nil, func() {}, ErrInflate
+	if v.Codec() == LZ4 {
+		if _, whole := frameLZ4(v.RecordBytes()); !whole {
+			return nil, func() {}, ErrInflate
+		}
 	}
 	small, most := smallBuffers.Get().(*[UsualInflated + 1]byte), min(limit, UsualInflated)
 	if plain, err = v.Inflate(small[:0:most+1], most); !errors.Is(err, ErrTooBig) || limit == most {

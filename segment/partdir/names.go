@@ -7,6 +7,7 @@ import (
 	"hash/fnv"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -108,6 +109,9 @@ func IsDeleted(name string) bool {
 // endings are those of a segment's files. The log goes first: what is left of the
 // others names nothing then.
 var Endings = [...]string{Log, Index, Times, Aborts, Sums}
+
+// OfSegment says whether a name has one of them.
+func OfSegment(name string) bool { return slices.Contains(Endings[:], filepath.Ext(name)) }
 
 // EncodeID is the content of Metadata.
 func EncodeID(id protocol.TopicID) []byte {
