@@ -45,9 +45,13 @@ func (s services) Propose(cmd raftmeta.Command, then func(o raftmeta.Outcome, er
 }
 
 // SetLogLevel is part of admin.Core.
-func (s services) SetLogLevel(level slog.Level) {
-	s.c.log.Level = min(level, slog.LevelInfo) // so that the change itself is told
-	s.c.tell(func() { s.c.cfg.LogLevel.Set(level) })
+func (s services) SetLogLevel(level slog.Level, then func()) {
+	s.c.outside(func() any { s.c.cfg.LogLevel.Set(level); return nil }, func(c *Core, _ any) {
+		now := c.log.Level
+		c.log.Level = min(now, slog.LevelInfo) // so that the change itself is told
+		then()
+		c.log.Level = now
+	})
 }
 
 // local is a partition of this core as those packages see it.

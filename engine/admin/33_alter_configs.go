@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"strconv"
 
@@ -45,15 +46,16 @@ func (k *Cluster) IncrementalAlterConfigs(rq *request.Request, req *kmsg.Increme
 	for i := range req.Resources {
 		a.resources = append(a.resources, resourceOf(req.Resources[i].ResourceType, req.Resources[i].ResourceName))
 	}
-	level := k.Log.Level
+	var level *slog.Level // nil: none is asked for
 	k.alter(&a, func(i int) (edits raftmeta.ResourceEdits, it raftmeta.Item) {
 		r := &req.Resources[i]
 		if r.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
 			name := func(e *kmsg.IncrementalAlterConfigsRequestResourceConfig) string { return e.Name }
 			for e, again := range once(r.Configs, name) {
-				if level, it = wantedLevel(e, again); it.Code != protocol.None {
-					level = k.Log.Level
-					break
+				wanted, it := wantedLevel(e, again)
+				if level = &wanted; it.Code != protocol.None {
+					level = nil
+					return edits, it
 				}
 			}
 			return edits, it
@@ -74,8 +76,9 @@ func (k *Cluster) IncrementalAlterConfigs(rq *request.Request, req *kmsg.Increme
 			rr.ErrorCode, rr.ErrorMessage = errorOf(a.items[i])
 			resp.Resources = append(resp.Resources, rr)
 		}
-		if level != k.Log.Level && !req.ValidateOnly {
-			k.core.SetLogLevel(level)
+		if level != nil && !req.ValidateOnly {
+			k.core.SetLogLevel(*level, func() { rq.Answer(resp) })
+			return
 		}
 		rq.Answer(resp)
 	})

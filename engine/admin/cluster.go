@@ -47,8 +47,8 @@ type Core interface {
 	Work(run func() any, then func(v any))
 	// OnPartitions does what is listed, and then done.
 	OnPartitions(list []PartitionWork, done func())
-	// SetLogLevel is for the whole program.
-	SetLogLevel(level slog.Level)
+	// SetLogLevel is for the whole program; then runs when every core's next turn has it.
+	SetLogLevel(level slog.Level, then func())
 	// Controller is the broker that clients are told to send changes to.
 	Controller() protocol.NodeID
 	// Members and SetVoter are those of raftmeta.Peers.
