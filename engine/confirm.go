@@ -1,10 +1,16 @@
 package engine
 
-import "millrace/raftmeta"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/internal/mutant"
+	"millrace/protocol"
+	"millrace/raftmeta"
+)
 
 // A broker may have been replaced as leader or coordinator without having heard of it: a lease keeps others from taking
 // over for its silence, but not from being elected as preferred, or assigned. What it writes then is never committed,
-// but a refusal writes nothing. So before one that a client cannot get over, the controller is asked.
+// but some answers write nothing. So before one that a client cannot get over, the controller is asked.
 
 // confirmations wait for the controller. One question of a core is under way at a time.
 type confirmations struct {
@@ -31,4 +37,34 @@ func (x *confirmations) ask(c *Core) {
 		}
 		x.ask(c)
 	})
+}
+
+// confirming wraps the reply to a request about a key, which is about to be asked. The codes that verdicts finds in it
+// become NOT_COORDINATOR unless this broker is confirmed as the key's coordinator.
+func (co *coordinator) confirming(c *Core, key string,
+	verdicts func(resp kmsg.Response, committed bool) []*protocol.Code, reply func(kmsg.Response)) func(kmsg.Response) {
+	if c.others == nil {
+		return reply
+	}
+	part := c.topics.find(co.partitionOf(c, key))
+	if part == nil {
+		return reply
+	}
+	epoch, high := part.epoch, part.Log.Marks().High
+	same := func() bool { return !part.gone && part.epoch == epoch }
+	return func(resp kmsg.Response) {
+		codes := verdicts(resp, same() && part.Log.Marks().High > high || mutant.RepeatUnasked)
+		if len(codes) == 0 {
+			reply(resp)
+			return
+		}
+		c.confirm(func(current bool) {
+			if !current || !same() {
+				for _, code := range codes {
+					*code = protocol.NotCoordinator
+				}
+			}
+			reply(resp)
+		})
+	}
 }

@@ -93,12 +93,23 @@ func (s *shareTable) topicDeleted(c *Core, top *topic) {
 
 // stateHere has this broker's share coordinator answer, on the core that has a state. then gets the answer here.
 func (c *Core) stateHere(s *stateCall, then func(c *Core, resp kmsg.Response)) {
-	home := c.id
-	c.call(c.shares.coreOf(c, s.key.String()), func(on *Core) {
-		on.shares.Ask(func(resp kmsg.Response) {
+	home, key := c.id, s.key.String()
+	c.call(c.shares.coreOf(c, key), func(on *Core) {
+		reply := on.shares.confirming(on, key, stateVerdicts, func(resp kmsg.Response) {
 			on.call(home, func(c *Core) { then(c, resp) })
-		}, func(tok coord.Token, out *coord.Effects) { s.ask(on.shares.rules, on.now, tok, out) })
+		})
+		on.shares.Ask(reply, func(tok coord.Token, out *coord.Effects) { s.ask(on.shares.rules, on.now, tok, out) })
 	})
+}
+
+// stateVerdicts finds the answer that a state was never made, at which a consumer throws.
+func stateVerdicts(resp kmsg.Response, _ bool) []*protocol.Code {
+	if r, ok := resp.(*kmsg.ReadShareGroupStateResponse); ok {
+		if code := (*protocol.Code)(&r.Topics[0].Partitions[0].ErrorCode); *code == protocol.InvalidRequest {
+			return []*protocol.Code{code}
+		}
+	}
+	return nil
 }
 
 // stateCode is what a client is told when a state could not be read or written.

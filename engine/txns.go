@@ -173,32 +173,12 @@ func toTxn[R any](c *Core, rq *request.Request, id string, req R,
 }
 
 // askTxn is Runtime.Ask for a request of one transactional id. A coordinator that was replaced knows an old state of
-// it, and would fence its rightful producer.
+// it: it would fence its rightful producer, or take a commit for one that is sent again.
 func (c *Core) askTxn(id string, reply func(kmsg.Response), ask func(txn.Token, *txn.Effects)) {
-	var part *partition
-	if c.others != nil {
-		part = c.topics.find(c.txns.partitionOf(c, id))
+	if !mutant.FenceUnasked {
+		reply = c.txns.confirming(c, id, txn.Verdicts, reply)
 	}
-	if part == nil || mutant.FenceUnasked {
-		c.txns.Ask(reply, ask)
-		return
-	}
-	epoch := part.epoch
-	c.txns.Ask(func(resp kmsg.Response) {
-		refusals := txn.Refusals(resp)
-		if len(refusals) == 0 {
-			reply(resp)
-			return
-		}
-		c.confirm(func(current bool) {
-			if !current || part.gone || part.epoch != epoch {
-				for _, code := range refusals {
-					*code = protocol.NotCoordinator
-				}
-			}
-			reply(resp)
-		})
-	}, ask)
+	c.txns.Ask(reply, ask)
 }
 
 // whenDurable calls then once all is durable that this core has stored so far. In a cluster that is at once: the

@@ -21,14 +21,20 @@ func sayFenced(code protocol.Code, version, from int16) protocol.Code {
 	return code
 }
 
-// Refusals are the codes in an answer to a client, or in Enlisted, that follow from the state of a transactional id and
-// end its producer or its transaction.
-func Refusals(resp kmsg.Response) (found []*protocol.Code) {
+// Verdicts are the codes in an answer to a client, or in Enlisted, that rest on nothing but the state of a
+// transactional id, and that a producer would not ask about again: those that end it or its transaction; and, unless
+// something was committed meanwhile, that its request had been carried out before.
+func Verdicts(resp kmsg.Response, committed bool) (found []*protocol.Code) {
+	_, enlisted := resp.(*Enlisted) // to verify a partition writes nothing as a rule
 	look := func(field *int16) {
 		switch code := (*protocol.Code)(field); *code {
 		case protocol.ProducerFenced, protocol.InvalidProducerEpoch, protocol.InvalidProducerIdMapping,
 			protocol.InvalidTxnState, protocol.TransactionAbortable:
 			found = append(found, code)
+		case protocol.None:
+			if !committed && !enlisted {
+				found = append(found, code)
+			}
 		}
 	}
 	switch r := resp.(type) {

@@ -164,4 +164,6 @@ const (
 	BeyondUnasked = false
 	// FenceUnasked: a coordinator refuses a transactional producer without asking whether it still is one.
 	FenceUnasked = false
+	// RepeatUnasked: nor does it ask before it says that a request had been carried out before.
+	RepeatUnasked = false
 )

@@ -23,7 +23,7 @@ var (
 	RemovalEarly, ExpandEarly, HighBelowMin                bool
 	AckStaged, AckRefused, HighBeforeCut                   bool
 	NeverDiverge, OldGeneration, OpenEarly                 bool
-	NoLease, BeyondUnasked, FenceUnasked                   bool
+	NoLease, BeyondUnasked, FenceUnasked, RepeatUnasked    bool
 )
 
 // TrustRest takes bits that flip while the broker runs, which the simulation does not have.
@@ -63,7 +63,7 @@ var All = []Mutant{
 	{"ack-staged", &AckStaged}, {"ack-refused", &AckRefused}, {"high-before-cut", &HighBeforeCut},
 	{"never-diverge", &NeverDiverge}, {"old-generation", &OldGeneration}, {"open-early", &OpenEarly},
 	{"no-lease", &NoLease},
-	{"beyond-unasked", &BeyondUnasked}, {"fence-unasked", &FenceUnasked},
+	{"beyond-unasked", &BeyondUnasked}, {"fence-unasked", &FenceUnasked}, {"repeat-unasked", &RepeatUnasked},
 }
 
 // Use switches m on, and all others off.
