@@ -27,12 +27,7 @@ func (c *clusterRun) fault() {
 			c.kill(c.nodes[i], power)
 		}
 	case 4:
-		if n.broker != nil && c.mayLose(n) {
-			c.w.Tally[Emptied]++
-			c.kill(n, true)
-			n.lossy = true
-			n.replaceDisk()
-		}
+		c.empty(n)
 	case 5:
 		c.restart(n)
 	case 6:
@@ -67,6 +62,50 @@ func (c *clusterRun) fault() {
 	default:
 		c.favour(n)
 	}
+}
+
+// empty gives a broker a new disk, if the cluster can bear that.
+func (c *clusterRun) empty(n *node) bool {
+	if n.broker == nil || !c.mayLose(n) {
+		return false
+	}
+	c.w.Tally[Emptied]++
+	c.kill(n, true)
+	n.lossy = true
+	n.replaceDisk()
+	return true
+}
+
+// overtake now and then empties a replica for which its leader has asked to be in sync, and has the request arrive when
+// that broker is back (KIP-903). Faults that know nothing of each other hardly ever meet so.
+func (c *clusterRun) overtake(cmd raftmeta.Command, arrive func()) {
+	n := c.newcomer(cmd)
+	if n == nil || c.healing || !c.w.Chance(0.03) || !c.empty(n) {
+		arrive()
+		return
+	}
+	var await func()
+	await = func() {
+		if n.broker != nil && c.list.last().Broker(n.id).Active() {
+			arrive()
+		} else {
+			c.w.After(time.Millisecond, await)
+		}
+	}
+	await()
+}
+
+// newcomer is a broker that a command would add to an in-sync set, or nil.
+func (c *clusterRun) newcomer(cmd raftmeta.Command) *node {
+	alter, _ := cmd.(raftmeta.AlterPartition)
+	for _, s := range alter.Partitions {
+		for _, who := range s.ISR {
+			if meta := c.list.last().Partition(s.Of); meta != nil && !slices.Contains(meta.ISR, who.ID) {
+				return c.nodes[who.ID-1]
+			}
+		}
+	}
+	return nil
 }
 
 // favour has a broker lead all that it can.

@@ -39,6 +39,8 @@ func (c *clusterRun) startClients() {
 	if c.w.Chance(0.3) {
 		c.transact(anyOf(c, []string{"modern", "older"}), c.w.Chance(0.5), 300*time.Millisecond)
 	}
+	c.readReplaced()
+	c.endAgain()
 	if c.little != nil {
 		c.crowd()
 	}
@@ -113,6 +115,36 @@ func (c *clusterRun) writeLoosely(topic string, acks int16) {
 			default:
 				c.tell(p, offset, value)
 			}
+			done()
+		})
+	})
+}
+
+// replaced is a broker that takes itself for the leader, and lacks what is committed; or nil.
+func (c *clusterRun) replaced(p *modelPart) *node {
+	for _, n := range c.nodes {
+		if n.broker == nil || n.paused > 0 {
+			continue
+		}
+		if r, _ := n.broker.Replica(p.tp); r != nil && r.Leads() && r.Log.Marks().End < int64(len(p.epochs)) {
+			return n
+		}
+	}
+	return nil
+}
+
+// readReplaced is a consumer that has all that is committed, and goes back to a replaced leader.
+func (c *clusterRun) readReplaced() {
+	c.repeat(20*time.Millisecond, func(k *clusterClient, done func()) {
+		p := anyOf(c, c.partsOf("data"))
+		n, at := c.replaced(p), int64(len(p.epochs))
+		if n == nil {
+			done()
+			return
+		}
+		take := func(r *batch.Record, value string) { c.tell(p, r.Offset, value) }
+		k.fetch(n, p, at, take, func(_, _ int64, code protocol.Code) {
+			c.check(code != protocol.OffsetOutOfRange, "%v: %d is committed, and out of range at node %d", p, at, n.id)
 			done()
 		})
 	})

@@ -129,9 +129,11 @@ func (m *listMember) Propose(cmd raftmeta.Command, done func(raftmeta.Outcome, e
 	}
 	if answered || reaches && c.w.Chance(0.7) {
 		c.w.After(c.list.delay(), func() {
-			if out := c.list.agree(cmd); answered {
-				m.deliver(c.list.last(), func() { done(out, nil) })
-			}
+			c.overtake(cmd, func() {
+				if out := c.list.agree(cmd); answered {
+					m.deliver(c.list.last(), func() { done(out, nil) })
+				}
+			})
 		})
 	}
 }

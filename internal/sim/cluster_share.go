@@ -60,9 +60,7 @@ func (c *clusterRun) share() {
 // served takes the codes of an answer. After an error the member looks for the leader anew.
 func (m *clusterSharer) served(req kmsg.Request, code int16) bool {
 	if code := protocol.Code(code); code != protocol.None {
-		// A share coordinator that was replaced before the state was made, and has not heard of it.
-		stale := code == protocol.UnknownServerError && !m.run.ending
-		m.run.check(code.Retriable() || code == protocol.InvalidRecordState || stale, "%v: %v: %v", m.p,
+		m.run.check(code.Retriable() || code == protocol.InvalidRecordState, "%v: %v: %v", m.p,
 			protocol.Key(req.Key()), code)
 		m.session = share.Initial
 	}

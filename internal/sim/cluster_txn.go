@@ -38,6 +38,7 @@ type transactor struct {
 	input  int64 // the next to take
 	unsure bool  // a request of this epoch may yet arrive
 	open   *clusterTxn
+	ended  *kmsg.EndTxnRequest // the last that was granted
 	done   func()
 }
 
@@ -55,10 +56,30 @@ func (c *clusterRun) transact(id string, modern bool, pause time.Duration) {
 	})
 }
 
+// endAgain starts one that ends a single transaction, and again whenever its coordinator is replaced. In the older
+// protocol that one cannot tell this from the end of a later transaction, of which it has not heard.
+func (c *clusterRun) endAgain() {
+	t := &transactor{id: "once"}
+	c.repeat(30*time.Millisecond, func(k *clusterClient, done func()) {
+		t.clusterClient, t.done = k, done
+		switch p := c.part(admin.TransactionsTopic); {
+		case t.ended == nil:
+			t.init()
+		case c.replaced(p) != nil:
+			t.insist(p, t.ended, func(kmsg.Response) { done() })
+		default:
+			done()
+		}
+	})
+}
+
 // insist sends a request to the leader of a partition until it is served.
 func (t *transactor) insist(p *modelPart, req kmsg.Request, then func(kmsg.Response)) {
 	c := t.run
-	n := c.leader(p)
+	n, old := c.leader(p), c.replaced(p)
+	if old != nil && p.topic == admin.TransactionsTopic && c.w.Chance(0.5) {
+		n = old
+	}
 	current, meta := c.term(n, p), c.list.last().Partition(p.tp)
 	t.ask(n, req, func(r kmsg.Response) {
 		code := txnCode(r)
@@ -71,14 +92,16 @@ func (t *transactor) insist(p *modelPart, req kmsg.Request, then func(kmsg.Respo
 		}
 		t.unsure = t.unsure || r == nil
 		again := code.Retriable() || code == protocol.ConcurrentTransactions
+		replaced := p.topic == admin.TransactionsTopic && meta.Leader != n.id &&
+			meta.LeaderEpoch == c.list.last().Partition(p.tp).LeaderEpoch
 		switch {
 		case code == protocol.None:
+			c.check(!replaced || n != old, "%v of %s is granted by node %d, which lacks what is committed",
+				protocol.Key(req.Key()), t.id, n.id)
 			then(r)
 		case again && (c.healing || !c.w.Chance(0.03)):
 			c.w.After(c.upTo(30*time.Millisecond), func() { t.insist(p, req, then) })
 		default:
-			replaced := p.topic == admin.TransactionsTopic && meta.Leader != n.id &&
-				meta.LeaderEpoch == c.list.last().Partition(p.tp).LeaderEpoch
 			c.check(again || fenced(code) && !replaced, "%v of %s as %v at node %d, while %d leads: %v",
 				protocol.Key(req.Key()), t.id, t.as, n.id, meta.Leader, code)
 			if t.as = (owner{-1, -1}); fenced(code) {
@@ -182,6 +205,7 @@ func (t *transactor) end() {
 	}
 	t.insist(c.part(admin.TransactionsTopic), req, func(r kmsg.Response) {
 		c.w.Tally[Transactions]++
+		t.ended = req
 		if got := r.(*kmsg.EndTxnResponse); t.modern {
 			t.as = owner{got.ProducerID, got.ProducerEpoch}
 		} else {
