@@ -23,9 +23,9 @@ func (s *Shard) setAside(l *Log, err error) {
 	l.fault = err
 	s.stats.Aside++
 	s.shared.condition(func(c *condition) { c.aside = append(c.aside, l.dirName()) })
-	s.log.Error("a partition is set aside, all others go on: bring its files in order and start "+
-		"again, or delete the topic", "topic", l.Topic, "partition", l.TP.Partition, "dir", l.dir(),
-		"err", err)
+	s.log.Error("a partition is set aside, all others go on: unless it is fetched anew from another replica, "+
+		"bring its files in order and start again, or delete the topic",
+		"topic", l.Topic, "partition", l.TP.Partition, "dir", l.dir(), "err", err)
 	if l.awaited {
 		l.awaited = false
 		s.checkpoint.waiting--
