@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"millrace/internal/vfs"
@@ -285,4 +286,38 @@ func TestFutureTimestampsAreTold(t *testing.T) {
 		t.Fatalf("starts %d and %d", r.log(firstTP).Marks().Start, start)
 	}
 	r.stop()
+}
+
+// A log that has lost a segment serves again once it is emptied. Where rights prevent that, it asks for no second try.
+func TestDamagedLogIsEmptiedOnce(t *testing.T) {
+	for _, denied := range []bool{false, true} {
+		r := newRig(t, 1)
+		faults, cfg := vfs.Faulty(r.fs), DefaultConfig()
+		r.use, cfg.SegmentBytes = faults, 40_000
+		r.topic(1, 1, cfg)
+		r.topic(2, 1, cfg)
+		r.open()
+		r.feed(30, map[protocol.TopicPartition][]byte{})
+		r.stop()
+		if err := r.fs.Rename(partdir.File("/data/log/t1-0", 0, partdir.Log), "/lost"); err != nil {
+			t.Fatal(err)
+		}
+		r.open()
+		if denied {
+			faults.Add(&vfs.Rule{Name: "/t1-0", Err: syscall.EACCES})
+		}
+		l := r.log(firstTP)
+		if !l.Damaged() || !homeOf(l).Truncate(l, Nothing) {
+			t.Fatalf("it is not damaged, or cannot be cut: %v", l.Fault())
+		}
+		for i := 0; i < 10 && l.Frozen(); i++ { // files are removed in steps
+			r.now.Mono += 1e9
+			r.settle()
+		}
+		if l.Frozen() || l.Damaged() || (l.Fault() != nil) != denied || (l.Marks().End == 0) == denied {
+			t.Errorf("denied %v: frozen %v, damaged %v, at %+v: %v", denied, l.Frozen(), l.Damaged(), l.Marks(),
+				l.Fault())
+		}
+		r.stop()
+	}
 }
