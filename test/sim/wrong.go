@@ -12,20 +12,9 @@ import (
 	"millrace/internal/sim"
 )
 
-// mutants runs every wrong variant until a seed catches it. First the right code has to
-// pass: what catches everything shows nothing.
+// mutants runs every wrong variant until a seed catches it. The right code has to pass
+// that seed: what catches everything shows nothing.
 func mutants(only string, budget, workers int) bool {
-	ok := true
-	mutant.Off()
-	each(1, 20, workers, func(seed uint64) bool {
-		for _, sc := range sim.Scenarios {
-			if _, err := sc.Run(seed); err != nil {
-				fmt.Printf("without a mutant: %s: %v\n", sc.Name, err)
-				ok = false
-			}
-		}
-		return !ok
-	})
 	caught, ran := 0, 0
 	fmt.Printf("%-18s %-9s %6s %7s  %s\n", "mutant", "scenario", "seed", "s", "what was seen")
 	for _, m := range mutant.All {
@@ -42,17 +31,22 @@ func mutants(only string, budget, workers int) bool {
 			fmt.Printf("NOT CAUGHT: %s\n", m.Name)
 			continue
 		}
+		mutant.Off()
+		if _, err := c.scenario.Run(c.seed); err != nil {
+			fmt.Printf("NOT CAUGHT: %s: %s fails without it, too: %v\n", m.Name, c.scenario.Name, err)
+			continue
+		}
 		caught++
-		fmt.Printf("%-18s %-9s %6d %7.1f  %s\n", m.Name, c.scenario, c.seed, took, c.seen)
+		fmt.Printf("%-18s %-9s %6d %7.1f  %s\n", m.Name, c.scenario.Name, c.seed, took, c.seen)
 	}
 	mutant.Off()
 	fmt.Printf("%d of %d mutants caught\n", caught, ran)
-	return ok && ran > 0 && caught == ran
+	return ran > 0 && caught == ran
 }
 
 // catcher is the run that caught a mutant.
 type catcher struct {
-	scenario string
+	scenario sim.Scenario
 	seed     uint64
 	seen     string
 }
@@ -70,7 +64,7 @@ func catch(budget, workers int) *catcher {
 				if len(text) > 110 {
 					text = text[:110] + "…"
 				}
-				first = &catcher{sc.Name, seed, text}
+				first = &catcher{sc, seed, text}
 			}
 			over := first != nil
 			mu.Unlock()
