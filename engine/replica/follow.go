@@ -74,6 +74,8 @@ func (s *Set) ask(r *Replica) {
 		f.retry = s.now.Mono.Add(fullPause)
 		return
 	}
+	// An answer may be to cut back to High. Had that risen meanwhile, the leader would seem to lack committed records.
+	s.core.Publish(r, r.committed())
 	if m := l.Marks(); mutant.CutToHigh && m.High < m.End {
 		s.cut(r, m.High, "")
 		return

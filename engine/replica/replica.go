@@ -87,14 +87,19 @@ func (s *Set) Pause(r *Replica, resigns bool) {
 
 // Advanced follows a log of which more is durable, and returns how much of it is committed.
 func (s *Set) Advanced(r *Replica) (high int64) {
-	m := r.Log.Marks()
 	if r.shared && !r.paused {
 		s.watch(r)
 		s.ask(r)
 	}
 	if r.leads {
-		return r.Leader.Durable(m.Durable)
+		return r.Leader.Durable(r.Log.Marks().Durable)
 	}
+	return r.committed()
+}
+
+// committed is how much of a follower's log is durable, and has been called committed by a leader.
+func (r *Replica) committed() int64 {
+	m := r.Log.Marks()
 	return max(m.High, min(r.follow.high, m.Durable))
 }
 
