@@ -46,7 +46,10 @@ func (a franzAdmin) retention(ctx context.Context) (string, error) {
 
 func (a franzAdmin) retain(ctx context.Context, retention string) error {
 	change := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "retention.ms", Value: &retention}}
-	_, err := a.AlterTopicConfigs(ctx, change, a.topic)
+	all, err := a.AlterTopicConfigs(ctx, change, a.topic)
+	for _, r := range all {
+		err = errors.Join(err, r.Err)
+	}
 	return err
 }
 
