@@ -43,22 +43,22 @@ func init() {
 		protocol.ApiVersions:             {(*Core).apiVersions, early},
 		protocol.Metadata:                {by((*admin.Cluster).Metadata), alone},
 		protocol.ListOffsets:             {by((*admin.Cluster).ListOffsets), alone},
-		protocol.CreateTopics:            {by((*admin.Cluster).CreateTopics), alone},
-		protocol.DeleteTopics:            {by((*admin.Cluster).DeleteTopics), alone},
-		protocol.CreatePartitions:        {by((*admin.Cluster).CreatePartitions), alone},
+		protocol.CreateTopics:            {byLatest((*admin.Cluster).CreateTopics), alone},
+		protocol.DeleteTopics:            {byLatest((*admin.Cluster).DeleteTopics), alone},
+		protocol.CreatePartitions:        {byLatest((*admin.Cluster).CreatePartitions), alone},
 		protocol.DeleteRecords:           {by((*admin.Cluster).DeleteRecords), alone},
 		protocol.OffsetForLeaderEpoch:    {by((*admin.Cluster).OffsetForLeaderEpoch), alone},
 		protocol.DescribeConfigs:         {by((*admin.Cluster).DescribeConfigs), alone},
-		protocol.AlterConfigs:            {by((*admin.Cluster).AlterConfigs), alone},
-		protocol.IncrementalAlterConfigs: {by((*admin.Cluster).IncrementalAlterConfigs), alone},
+		protocol.AlterConfigs:            {byLatest((*admin.Cluster).AlterConfigs), alone},
+		protocol.IncrementalAlterConfigs: {byLatest((*admin.Cluster).IncrementalAlterConfigs), alone},
 		protocol.DescribeCluster:         {by((*admin.Cluster).DescribeCluster), alone},
 		protocol.DescribeTopicPartitions: {by((*admin.Cluster).DescribeTopicPartitions), alone},
 		protocol.DescribeLogDirs:         {by((*admin.Cluster).DescribeLogDirs), alone},
 		protocol.DescribeProducers:       {by((*admin.Cluster).DescribeProducers), alone},
 
 		protocol.DescribeAcls: {by((*admin.Cluster).DescribeACLs), alone},
-		protocol.CreateAcls:   {by((*admin.Cluster).CreateACLs), alone},
-		protocol.DeleteAcls:   {by((*admin.Cluster).DeleteACLs), alone},
+		protocol.CreateAcls:   {byLatest((*admin.Cluster).CreateACLs), alone},
+		protocol.DeleteAcls:   {byLatest((*admin.Cluster).DeleteACLs), alone},
 
 		protocol.InitProducerId:       {cold((*Core).initProducerID), alone},
 		protocol.AddPartitionsToTxn:   {cold((*Core).addPartitionsToTxn), alone},
@@ -104,7 +104,7 @@ func init() {
 	apis[protocol.SaslHandshake] = api{(*Core).saslHandshake, early}
 	apis[protocol.SaslAuthenticate] = api{(*Core).saslAuthenticate, early}
 	apis[protocol.DescribeUserScramCredentials] = api{by((*admin.Cluster).DescribeUsers), alone}
-	apis[protocol.AlterUserScramCredentials] = api{by((*admin.Cluster).AlterUsers), alone}
+	apis[protocol.AlterUserScramCredentials] = api{byLatest((*admin.Cluster).AlterUsers), alone}
 	for key := protocol.CreateDelegationToken; key <= protocol.DescribeDelegationToken; key++ {
 		apis[key] = api{by((*admin.Cluster).DelegationTokens), alone}
 	}
@@ -112,16 +112,16 @@ func init() {
 
 // Those that operate a cluster.
 func init() {
-	apis[protocol.ElectLeaders] = api{by((*admin.Cluster).ElectLeaders), alone}
-	apis[protocol.AlterPartitionReassignments] = api{by((*admin.Cluster).Reassign), alone}
-	apis[protocol.ListPartitionReassignments] = api{by((*admin.Cluster).Reassignments), alone}
+	apis[protocol.ElectLeaders] = api{byLatest((*admin.Cluster).ElectLeaders), alone}
+	apis[protocol.AlterPartitionReassignments] = api{byLatest((*admin.Cluster).Reassign), alone}
+	apis[protocol.ListPartitionReassignments] = api{byLatest((*admin.Cluster).Reassignments), alone}
 	apis[protocol.DescribeQuorum] = api{by((*admin.Cluster).DescribeQuorum), alone}
-	apis[protocol.UpdateFeatures] = api{by((*admin.Cluster).UpdateFeatures), alone}
-	apis[protocol.UnregisterBroker] = api{by((*admin.Cluster).UnregisterBroker), alone}
+	apis[protocol.UpdateFeatures] = api{byLatest((*admin.Cluster).UpdateFeatures), alone}
+	apis[protocol.UnregisterBroker] = api{byLatest((*admin.Cluster).UnregisterBroker), alone}
 	apis[protocol.AddRaftVoter] = api{by((*admin.Cluster).AddRaftVoter), alone}
 	apis[protocol.RemoveRaftVoter] = api{by((*admin.Cluster).RemoveRaftVoter), alone}
 	apis[protocol.DescribeClientQuotas] = api{by((*admin.Cluster).DescribeClientQuotas), alone}
-	apis[protocol.AlterClientQuotas] = api{by((*admin.Cluster).AlterClientQuotas), alone}
+	apis[protocol.AlterClientQuotas] = api{byLatest((*admin.Cluster).AlterClientQuotas), alone}
 	apis[protocol.AlterReplicaLogDirs] = api{by((*admin.Cluster).AlterReplicaLogDirs), alone}
 	for key := protocol.InitializeShareGroupState; key <= protocol.ReadShareGroupStateSummary; key++ {
 		apis[key] = api{by((*admin.Cluster).RefuseShareState), alone}
@@ -143,4 +143,21 @@ func cold[T kmsg.Request](handle func(c *Core, rq *request.Request, req T)) func
 // by does so from one that answers by what the cluster agreed on.
 func by[T kmsg.Request](handle func(k *admin.Cluster, rq *request.Request, req T)) func(c *Core, f *conn.Frame) {
 	return cold(func(c *Core, rq *request.Request, req T) { handle(c.admin, rq, req) })
+}
+
+// byLatest is by for what Kafka's brokers pass on to the controller (KIP-590): a client counts on it that the changes
+// which it has made through other brokers are known.
+func byLatest[T kmsg.Request](handle func(k *admin.Cluster, rq *request.Request, req T)) func(c *Core, f *conn.Frame) {
+	return func(c *Core, f *conn.Frame) {
+		rq := c.requests.Decode(f)
+		if rq == nil {
+			return
+		}
+		c.catchUp(func() {
+			// Rights go by the image that the handler sees. A client that has left would escape its quota.
+			if rq.Conn() != nil && c.authz.Admit(rq) {
+				handle(c.admin, rq, rq.Message.(T))
+			}
+		})
+	}
 }

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/internal/mutant"
@@ -37,6 +39,38 @@ func (x *confirmations) ask(c *Core) {
 		}
 		x.ask(c)
 	})
+}
+
+const (
+	// catchUpMost is short: log levels and certificates have to be changed also where there is no controller.
+	catchUpMost  = time.Second
+	catchUpPause = 2 * time.Millisecond
+)
+
+// catchUp calls then when the core's image has all that was agreed before, or after catchUpMost.
+func (c *Core) catchUp(then func()) {
+	if c.others == nil {
+		then()
+		return
+	}
+	end := func(*Core) {
+		if once := then; once != nil {
+			then = nil
+			once()
+		}
+	}
+	var try func(*Core)
+	try = func(*Core) {
+		c.confirm(func(current bool) {
+			if current {
+				end(c)
+			} else if then != nil {
+				c.timers.after(c.now.Mono.Add(catchUpPause), try)
+			}
+		})
+	}
+	c.timers.after(c.now.Mono.Add(catchUpMost), end)
+	try(c)
 }
 
 // confirming wraps the reply to a request about a key, which is about to be asked. The codes that verdicts finds in it
