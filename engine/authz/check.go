@@ -144,13 +144,4 @@ func strike[T any](list *[]T, denied func(i int) bool) (struck []T) {
 	return struck
 }
 
-// add appends an item with the protocol's defaults to a list of an answer.
-func add[T any, P interface {
-	*T
-	Default()
-}](list *[]T) P {
-	*list = append(*list, *new(T))
-	item := P(&(*list)[len(*list)-1])
-	item.Default()
-	return item
-}
+func add[T any, P request.Item[T]](list *[]T) P { return request.Add[T, P](list) }

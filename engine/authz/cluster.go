@@ -1,8 +1,6 @@
 package authz
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/raftmeta"
@@ -74,125 +72,18 @@ func describeCluster(c check, _ *kmsg.DescribeClusterRequest) kmsg.Response {
 	})
 }
 
-// itemized refuses a request without a right on the cluster, where the answer has to say so of every item.
-func itemized[R kmsg.Response](c check, op acl.Operation, fill func(resp R, why *string)) kmsg.Response {
-	if !c.lacksCluster(op) {
+func describeUsers(c check, req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
+	if !c.lacksCluster(acl.Describe) {
 		return nil
 	}
-	resp := c.rq.Message.ResponseKind()
-	fill(resp.(R), words(clusterDenied))
+	resp := &kmsg.DescribeUserSCRAMCredentialsResponse{ErrorCode: clusterDenied}
+	for range req.Users {
+		add(&resp.Results).ErrorCode = clusterDenied
+	}
 	return resp
 }
 
-func listReassignments(c check, req *kmsg.ListPartitionReassignmentsRequest) kmsg.Response {
-	return itemized(c, acl.Describe, func(resp *kmsg.ListPartitionReassignmentsResponse, why *string) {
-		resp.ErrorCode, resp.ErrorMessage = clusterDenied, why
-		for _, t := range req.Topics {
-			rt := add(&resp.Topics)
-			rt.Topic = t.Topic
-			for _, p := range t.Partitions {
-				add(&rt.Partitions).Partition = p
-			}
-		}
-	})
-}
-
-func reassign(c check, req *kmsg.AlterPartitionAssignmentsRequest) kmsg.Response {
-	return itemized(c, acl.Alter, func(resp *kmsg.AlterPartitionAssignmentsResponse, why *string) {
-		resp.ErrorCode, resp.ErrorMessage = clusterDenied, why
-		for _, t := range req.Topics {
-			rt := add(&resp.Topics)
-			rt.Topic = t.Topic
-			for _, p := range t.Partitions {
-				rp := add(&rt.Partitions)
-				rp.Partition, rp.ErrorCode, rp.ErrorMessage = p.Partition, clusterDenied, why
-			}
-		}
-	})
-}
-
-func electLeaders(c check, req *kmsg.ElectLeadersRequest) kmsg.Response {
-	return itemized(c, acl.Alter, func(resp *kmsg.ElectLeadersResponse, why *string) {
-		resp.ErrorCode = clusterDenied
-		for _, t := range req.Topics {
-			rt := add(&resp.Topics)
-			rt.Topic = t.Topic
-			for _, p := range t.Partitions {
-				rp := add(&rt.Partitions)
-				rp.Partition, rp.ErrorCode, rp.ErrorMessage = p, clusterDenied, why
-			}
-		}
-	})
-}
-
-func alterLogDirs(c check, req *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
-	return itemized(c, acl.Alter, func(resp *kmsg.AlterReplicaLogDirsResponse, _ *string) {
-		for _, dir := range req.Dirs {
-			for _, t := range dir.Topics {
-				rt := add(&resp.Topics)
-				rt.Topic = t.Topic
-				for _, p := range t.Partitions {
-					rp := add(&rt.Partitions)
-					rp.Partition, rp.ErrorCode = p, clusterDenied
-				}
-			}
-		}
-	})
-}
-
-func createACLs(c check, req *kmsg.CreateACLsRequest) kmsg.Response {
-	return itemized(c, acl.Alter, func(resp *kmsg.CreateACLsResponse, why *string) {
-		for range req.Creations {
-			r := add(&resp.Results)
-			r.ErrorCode, r.ErrorMessage = clusterDenied, why
-		}
-	})
-}
-
-func deleteACLs(c check, req *kmsg.DeleteACLsRequest) kmsg.Response {
-	return itemized(c, acl.Alter, func(resp *kmsg.DeleteACLsResponse, why *string) {
-		for range req.Filters {
-			r := add(&resp.Results)
-			r.ErrorCode, r.ErrorMessage = clusterDenied, why
-		}
-	})
-}
-
-func describeUsers(c check, req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
-	return itemized(c, acl.Describe, func(resp *kmsg.DescribeUserSCRAMCredentialsResponse, _ *string) {
-		resp.ErrorCode = clusterDenied
-		for range req.Users {
-			add(&resp.Results).ErrorCode = clusterDenied
-		}
-	})
-}
-
-func alterUsers(c check, req *kmsg.AlterUserSCRAMCredentialsRequest) kmsg.Response {
-	return itemized(c, acl.Alter, func(resp *kmsg.AlterUserSCRAMCredentialsResponse, why *string) {
-		var users []string
-		for _, u := range req.Deletions {
-			users = append(users, u.Name)
-		}
-		for _, u := range req.Upsertions {
-			users = append(users, u.Name)
-		}
-		slices.Sort(users)
-		for _, user := range slices.Compact(users) {
-			r := add(&resp.Results)
-			r.User, r.ErrorCode, r.ErrorMessage = user, clusterDenied, why
-		}
-	})
-}
-
-func alterQuotas(c check, req *kmsg.AlterClientQuotasRequest) kmsg.Response {
-	return itemized(c, acl.AlterConfigs, func(resp *kmsg.AlterClientQuotasResponse, why *string) {
-		for _, e := range req.Entries {
-			r := add(&resp.Entries)
-			r.ErrorCode, r.ErrorMessage = clusterDenied, why
-			for _, part := range e.Entity {
-				rp := add(&r.Entity)
-				rp.Type, rp.Name = part.Type, part.Name
-			}
-		}
-	})
+// describeQuotas is refused without words, as by Kafka.
+func describeQuotas(c check, _ *kmsg.DescribeClientQuotasRequest) kmsg.Response {
+	return c.need(acl.DescribeConfigs, acl.Cluster, acl.ClusterName)
 }

@@ -3,6 +3,7 @@ package authz
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/engine/request"
 	"millrace/protocol"
 	"millrace/raftmeta/acl"
 )
@@ -20,15 +21,14 @@ func of[T kmsg.Request](apply func(c check, req T) kmsg.Response, needs string) 
 	return rule{func(c check) kmsg.Response { return apply(c, c.rq.Message.(T)) }, needs}
 }
 
-// onCluster is the rule of an API that needs one right on the cluster, and has one code to say so.
+// onCluster is the rule of an API that needs one right on the cluster.
 func onCluster(op acl.Operation) rule {
-	return rule{func(c check) kmsg.Response { return c.need(op, acl.Cluster, acl.ClusterName) },
-		kmsg.ACLOperation(op).String() + " cluster"}
-}
-
-// worded is r with a message in its refusal.
-func (r rule) worded() rule {
-	return rule{func(c check) kmsg.Response { return worded(r.apply(c)) }, r.needs}
+	return rule{func(c check) kmsg.Response {
+		if c.lacksCluster(op) {
+			return request.Refusal(c.rq.Message, protocol.ClusterAuthorizationFailed)
+		}
+		return nil
+	}, kmsg.ACLOperation(op).String() + " cluster"}
 }
 
 var open = rule{func(check) kmsg.Response { return nil }, "nothing"}
@@ -112,21 +112,21 @@ var rules = [protocol.KeyCount]rule{
 
 	protocol.DescribeCluster:              of(describeCluster, "nothing; for its operations DESCRIBE cluster"),
 	protocol.DescribeLogDirs:              onCluster(acl.Describe),
-	protocol.DescribeQuorum:               onCluster(acl.Describe).worded(),
-	protocol.DescribeAcls:                 onCluster(acl.Describe).worded(),
+	protocol.DescribeQuorum:               onCluster(acl.Describe),
+	protocol.DescribeAcls:                 onCluster(acl.Describe),
 	protocol.ListConfigResources:          onCluster(acl.DescribeConfigs),
-	protocol.DescribeClientQuotas:         onCluster(acl.DescribeConfigs),
-	protocol.UpdateFeatures:               onCluster(acl.Alter).worded(),
-	protocol.UnregisterBroker:             onCluster(acl.Alter).worded(),
-	protocol.AddRaftVoter:                 onCluster(acl.Alter).worded(),
-	protocol.RemoveRaftVoter:              onCluster(acl.Alter).worded(),
-	protocol.ListPartitionReassignments:   of(listReassignments, "DESCRIBE cluster"),
-	protocol.AlterPartitionReassignments:  of(reassign, "ALTER cluster"),
-	protocol.ElectLeaders:                 of(electLeaders, "ALTER cluster"),
-	protocol.AlterReplicaLogDirs:          of(alterLogDirs, "ALTER cluster"),
-	protocol.CreateAcls:                   of(createACLs, "ALTER cluster"),
-	protocol.DeleteAcls:                   of(deleteACLs, "ALTER cluster"),
+	protocol.DescribeClientQuotas:         of(describeQuotas, "DESCRIBE_CONFIGS cluster"),
+	protocol.UpdateFeatures:               onCluster(acl.Alter),
+	protocol.UnregisterBroker:             onCluster(acl.Alter),
+	protocol.AddRaftVoter:                 onCluster(acl.Alter),
+	protocol.RemoveRaftVoter:              onCluster(acl.Alter),
+	protocol.ListPartitionReassignments:   onCluster(acl.Describe),
+	protocol.AlterPartitionReassignments:  onCluster(acl.Alter),
+	protocol.ElectLeaders:                 onCluster(acl.Alter),
+	protocol.AlterReplicaLogDirs:          onCluster(acl.Alter),
+	protocol.CreateAcls:                   onCluster(acl.Alter),
+	protocol.DeleteAcls:                   onCluster(acl.Alter),
 	protocol.DescribeUserScramCredentials: of(describeUsers, "DESCRIBE cluster"),
-	protocol.AlterUserScramCredentials:    of(alterUsers, "ALTER cluster"),
-	protocol.AlterClientQuotas:            of(alterQuotas, "ALTER_CONFIGS cluster"),
+	protocol.AlterUserScramCredentials:    onCluster(acl.Alter),
+	protocol.AlterClientQuotas:            onCluster(acl.AlterConfigs),
 }

@@ -109,23 +109,23 @@ func txnOffsetCommit(c check, req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
 }
 
 func writeTxnMarkers(c check, req *protocol.TxnMarkersRequest) kmsg.Response {
-	if c.hasCluster(acl.ClusterAction) {
+	if c.hasCluster(acl.ClusterAction) || !c.lacksCluster(acl.Alter) {
 		return nil
 	}
-	return itemized(c, acl.Alter, func(resp *kmsg.WriteTxnMarkersResponse, _ *string) {
-		for _, m := range req.Markers {
-			rm := add(&resp.Markers)
-			rm.ProducerID = m.ProducerID
-			for _, t := range m.Topics {
-				rt := add(&rm.Topics)
-				rt.Topic = t.Topic
-				for _, p := range t.Partitions {
-					rp := add(&rt.Partitions)
-					rp.Partition, rp.ErrorCode = p, clusterDenied
-				}
+	resp := kmsg.NewPtrWriteTxnMarkersResponse()
+	for _, m := range req.Markers {
+		rm := add(&resp.Markers)
+		rm.ProducerID = m.ProducerID
+		for _, t := range m.Topics {
+			rt := add(&rm.Topics)
+			rt.Topic = t.Topic
+			for _, p := range t.Partitions {
+				rp := add(&rt.Partitions)
+				rp.Partition, rp.ErrorCode = p, clusterDenied
 			}
 		}
-	})
+	}
+	return resp
 }
 
 func describeTransactions(c check, req *kmsg.DescribeTransactionsRequest) kmsg.Response {

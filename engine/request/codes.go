@@ -13,6 +13,7 @@ import (
 // and in the items of some lists.
 type codeFields struct {
 	own   int // index of ErrorCode, −1: none
+	words int // of ErrorMessage
 	lists []codeList
 }
 
@@ -33,12 +34,14 @@ func init() {
 }
 
 func findCodes(t reflect.Type) *codeFields {
-	f := &codeFields{own: -1}
+	f := &codeFields{own: -1, words: -1}
 	for i := range t.NumField() {
 		field := t.Field(i)
 		switch {
 		case field.Name == "ErrorCode":
 			f.own = i
+		case field.Name == "ErrorMessage":
+			f.words = i
 		case field.Type.Kind() == reflect.Slice && field.Type.Elem().Kind() == reflect.Struct:
 			if items := findCodes(field.Type.Elem()); items != nil {
 				f.lists = append(f.lists, codeList{i, items})
@@ -62,6 +65,22 @@ func (f *codeFields) each(v reflect.Value, seen func(protocol.Code)) {
 		list := v.Field(l.field)
 		for i := range list.Len() {
 			l.items.each(list.Index(i), seen)
+		}
+	}
+}
+
+// set gives v and all of its items one error.
+func (f *codeFields) set(v reflect.Value, code protocol.Code, words *string) {
+	if f.own >= 0 {
+		v.Field(f.own).SetInt(int64(code))
+	}
+	if f.words >= 0 {
+		v.Field(f.words).Set(reflect.ValueOf(words))
+	}
+	for _, l := range f.lists {
+		list := v.Field(l.field)
+		for i := range list.Len() {
+			l.items.set(list.Index(i), code, words)
 		}
 	}
 }
