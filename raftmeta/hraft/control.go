@@ -226,7 +226,7 @@ func (s service) Ask(q *Request, a *Answer) error {
 	case q.Voter != nil:
 		a.Item, err = n.setVoter(q.Voter)
 	case q.Describe:
-		a.Members = n.describe()
+		a.Members, err = n.describe()
 	default:
 		var cmd raftmeta.Command
 		if cmd, err = raftmeta.Decode(q.Command); err == nil {

@@ -275,3 +275,25 @@ func TestStalledLog(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// Brokers take the index in a description for all that was agreed. A leader without a majority cannot know that.
+func TestLeaderAloneDescribesNothing(t *testing.T) {
+	r := newTrio(t)
+	for i := range r.c {
+		r.c[i].Timeout = 2 * time.Second // it is asked long before it would step down
+	}
+	i := r.start(0, 1, 2).leader()
+	n := r.nodes[i].Load()
+	describe := func() error {
+		_, err := n.askOf(n.server().ID, &Request{Describe: true}, time.Minute)
+		return err
+	}
+	if err := describe(); err != nil {
+		t.Fatal(err)
+	}
+	r.kill((i + 1) % 3)
+	r.kill((i + 2) % 3)
+	if describe() == nil && describe() == nil && describe() == nil { // the last answers of the two may count
+		t.Fatal("it speaks for the quorum")
+	}
+}

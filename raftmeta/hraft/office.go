@@ -148,8 +148,13 @@ func (n *Node) heard(from peerport.Hello, h *Beat) (raftmeta.Lease, error) {
 	return o.controller.Heartbeat(now(), n.Image(), h.Heartbeat), nil
 }
 
-func (n *Node) describe() raftmeta.Members {
+// describe hears a majority first, for brokers take its index for all that was agreed, and a leader that was stopped or
+// cut off does not know of its successor (the read index: Ongaro, Consensus: Bridging Theory and Practice, 6.4).
+func (n *Node) describe() (raftmeta.Members, error) {
 	o, r := &n.office, n.raft()
+	if n.await(r.VerifyLeader()) != nil || !n.inOffice() {
+		return raftmeta.Members{}, errElsewhere
+	}
 	m := raftmeta.Members{Leader: n.o.Node, Term: r.CurrentTerm(), Committed: r.CommitIndex(), Image: n.Image().Index()}
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -162,7 +167,7 @@ func (n *Node) describe() raftmeta.Members {
 		m.List = append(m.List, s)
 	}
 	slices.SortStableFunc(m.List, func(a, b raftmeta.Server) int { return cmp.Compare(a.Node, b.Node) })
-	return m
+	return m, nil
 }
 
 // takeIn makes a directory a member. It gets a vote by itself if it is one of the leader's peers, and no other
