@@ -185,7 +185,7 @@ func (c *Core) closeEverywhere(out *moveOut) {
 				on.call(home, func(c *Core) {
 					if out := c.moves.out; out != nil && out.number == number {
 						if out.closed++; out.closed == c.cores() {
-							c.moveStep()
+							c.turnSoon() // not here, amid the answers of the partition: their callers go on using it
 						}
 					}
 				})

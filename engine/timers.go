@@ -26,3 +26,6 @@ func (t *timers) expire(c *Core) {
 		t.calls.Pop()(c)
 	}
 }
+
+// turnSoon sees to it that the core comes to Core.settle without waiting.
+func (c *Core) turnSoon() { c.timers.after(c.now.Mono, func(*Core) {}) }
