@@ -34,8 +34,8 @@ func (k *Cluster) Metadata(rq *request.Request, req *kmsg.MetadataRequest) {
 	}
 	k.core.Propose(cmd, func(o raftmeta.Outcome, err error) {
 		for i := range cmd.Topics {
-			code := protocol.LeaderNotAvailable // retriable: the quorum did not decide
-			if err == nil {
+			code := protocol.LeaderNotAvailable // retriable: the quorum did not decide, or the brokers have left
+			if err == nil && o.Items[i].Code != protocol.InvalidReplicaAssignment {
 				code = o.Items[i].Code
 			}
 			refused[cmd.Topics[i].Name] = code

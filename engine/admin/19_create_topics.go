@@ -16,8 +16,7 @@ import (
 // CreateTopics creates topics, or says whether it could.
 func (k *Cluster) CreateTopics(rq *request.Request, req *kmsg.CreateTopicsRequest) {
 	resp := kmsg.NewPtrCreateTopicsResponse()
-	var cmd raftmeta.CreateTopics
-	var at []int // places of cmd's topics in the answer
+	var list []placement[raftmeta.NewTopic]
 	tooMany := k.partitionsAsked(req) > raftmeta.MaxPartitionsPerRequest
 	for t, again := range once(req.Topics, func(t *kmsg.CreateTopicsRequestTopic) string { return t.Topic }) {
 		nt, it := raftmeta.NewTopic{}, excessive
@@ -31,17 +30,21 @@ func (k *Cluster) CreateTopics(rq *request.Request, req *kmsg.CreateTopicsReques
 		rt.Topic, rt.NumPartitions, rt.ReplicationFactor = t.Topic, -1, -1
 		rt.ErrorCode, rt.ErrorMessage = errorOf(it)
 		rt.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
-		if it.Code == protocol.None {
-			cmd.Topics, at = append(cmd.Topics, nt), append(at, len(resp.Topics))
+		if at := len(resp.Topics); it.Code == protocol.None {
+			list = append(list, placement[raftmeta.NewTopic]{
+				planned: nt,
+				replan:  func() (raftmeta.NewTopic, raftmeta.Item) { return k.wantedTopic(t, false) },
+				settle: func(img *raftmeta.Image, nt *raftmeta.NewTopic, it raftmeta.Item) {
+					rt := &resp.Topics[at]
+					if rt.ErrorCode, rt.ErrorMessage = errorOf(it); it.Code == protocol.None {
+						k.describeCreated(img, rt, nt, rq.Version)
+					}
+				},
+			})
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
-	k.decide(cmd, len(at), req.ValidateOnly, func(img *raftmeta.Image, i int, it raftmeta.Item) {
-		rt := &resp.Topics[at[i]]
-		if rt.ErrorCode, rt.ErrorMessage = errorOf(it); it.Code == protocol.None {
-			k.describeCreated(img, rt, &cmd.Topics[i], rq.Version)
-		}
-	}, func() { rq.Answer(resp) })
+	place(k, list, newTopics, req.ValidateOnly, func() { rq.Answer(resp) })
 }
 
 // excessive refuses a request as a whole.

@@ -11,8 +11,7 @@ import (
 // CreatePartitions adds partitions to topics.
 func (k *Cluster) CreatePartitions(rq *request.Request, req *kmsg.CreatePartitionsRequest) {
 	resp := kmsg.NewPtrCreatePartitionsResponse()
-	var cmd raftmeta.AddPartitions
-	var at []int // places of cmd's topics in the answer
+	var list []placement[raftmeta.MorePartitions]
 	total := 0
 	for t, again := range once(req.Topics, func(t *kmsg.CreatePartitionsRequestTopic) string { return t.Topic }) {
 		rt := kmsg.NewCreatePartitionsResponseTopic()
@@ -26,14 +25,18 @@ func (k *Cluster) CreatePartitions(rq *request.Request, req *kmsg.CreatePartitio
 			it = itemOf(protocol.ThrottlingQuotaExceeded)
 		}
 		rt.ErrorCode, rt.ErrorMessage = errorOf(it)
-		if it.Code == protocol.None {
-			cmd.Topics, at = append(cmd.Topics, more), append(at, len(resp.Topics))
+		if at := len(resp.Topics); it.Code == protocol.None {
+			list = append(list, placement[raftmeta.MorePartitions]{
+				planned: more,
+				replan:  func() (raftmeta.MorePartitions, raftmeta.Item) { return k.planPartitions(t, false) },
+				settle: func(_ *raftmeta.Image, _ *raftmeta.MorePartitions, it raftmeta.Item) {
+					resp.Topics[at].ErrorCode, resp.Topics[at].ErrorMessage = errorOf(it)
+				},
+			})
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
-	k.decide(cmd, len(at), req.ValidateOnly, func(_ *raftmeta.Image, i int, it raftmeta.Item) {
-		resp.Topics[at[i]].ErrorCode, resp.Topics[at[i]].ErrorMessage = errorOf(it)
-	}, func() { rq.Answer(resp) })
+	place(k, list, morePartitions, req.ValidateOnly, func() { rq.Answer(resp) })
 }
 
 func (k *Cluster) planPartitions(t *kmsg.CreatePartitionsRequestTopic, again bool) (
