@@ -2,7 +2,6 @@ package group
 
 import (
 	"encoding/binary"
-	"encoding/hex"
 	"math/rand/v2"
 	"time"
 	"unicode/utf8"
@@ -241,23 +240,6 @@ func cut(s string, n int) string {
 		n--
 	}
 	return s[:n]
-}
-
-// newMemberID is Kafka's form: what the client or the instance is called, and a UUID.
-func (c *Coordinator) newMemberID(prefix string) string {
-	var u [16]byte
-	binary.BigEndian.PutUint64(u[:], c.random.Uint64())
-	binary.BigEndian.PutUint64(u[8:], c.random.Uint64())
-	u[6] = u[6]&0x0f | 0x40
-	u[8] = u[8]&0x3f | 0x80
-	var x [36]byte
-	hex.Encode(x[:], u[:4])
-	hex.Encode(x[9:], u[4:6])
-	hex.Encode(x[14:], u[6:8])
-	hex.Encode(x[19:], u[8:10])
-	hex.Encode(x[24:], u[10:])
-	x[8], x[13], x[18], x[23] = '-', '-', '-', '-'
-	return cut(prefix, textMax-1-len(x)) + "-" + string(x[:])
 }
 
 // newUUID is an id as Kafka's Uuid prints it, which never begins with "-".

@@ -35,6 +35,7 @@ type group struct {
 	protocolType string // "": none, offsets only
 	protocol     *string
 	generation   int32
+	assigned     int32  // the last generation whose assignment was sent to the log
 	rebalances   uint64 // begun while this process coordinates the group
 	leader       string // "": none
 
@@ -344,7 +345,7 @@ func (g *group) allJoined() bool {
 func (g *group) check(id string, instance *string) (*member, protocol.Code) {
 	if instance != nil {
 		m := g.static[*instance]
-		if m == nil {
+		if m == nil || m.id != id && succeeds(id, m.id) {
 			return nil, protocol.UnknownMemberId
 		}
 		if m.id != id {

@@ -153,18 +153,17 @@ func (g *group) joinNew(j *joining) {
 	}
 	switch {
 	case req.InstanceID != nil:
-		id := c.newMemberID(*req.InstanceID)
 		if old := g.static[*req.InstanceID]; old != nil {
-			g.replace(j, old, id)
+			g.replace(j, old, c.newMemberID(*req.InstanceID, old.id))
 			return
 		}
-		g.addAndRebalance(j, id)
+		g.addAndRebalance(j, c.newMemberID(*req.InstanceID, ""))
 	case req.Version < joinNeedsID:
-		g.addAndRebalance(j, c.newMemberID(j.client.ID))
+		g.addAndRebalance(j, c.newMemberID(j.client.ID, ""))
 	case len(g.pending)*pendingCost > c.o.Memory/pendingShare:
 		c.refuseJoin(j, "", protocol.CoordinatorNotAvailable)
 	default:
-		id := c.newMemberID(j.client.ID)
+		id := c.newMemberID(j.client.ID, "")
 		m := &member{g: g, id: id, charged: pendingCost + len(id)}
 		m.timer.fire = func() { g.pendingTimeout(m) }
 		if g.pending == nil {

@@ -40,7 +40,7 @@ func (c *Coordinator) sync(tok Token, req *kmsg.SyncGroupRequest) {
 		g.failSync(m, protocol.RebalanceInProgress) // an earlier one, that was given up
 		m.sync = waiting{true, tok, req.Version}
 		g.settleSync(m)
-		if g.leader == m.id {
+		if g.leader == m.id && g.assigned != g.generation { // or the log would have another than members get (I2)
 			g.assign(req)
 		}
 	default: // Stable
@@ -94,6 +94,7 @@ func (g *group) assign(req *kmsg.SyncGroupRequest) {
 		return
 	}
 	generation := g.generation
+	g.assigned = generation
 	g.c.append(g.home, []Record{g.record(given)}, func(code protocol.Code) {
 		// If the group went on to another rebalance, those who waited know already.
 		if g.dead || g.state != CompletingRebalance || g.generation != generation {
