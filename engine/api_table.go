@@ -145,17 +145,15 @@ func by[T kmsg.Request](handle func(k *admin.Cluster, rq *request.Request, req T
 	return cold(func(c *Core, rq *request.Request, req T) { handle(c.admin, rq, req) })
 }
 
-// byLatest is by for what Kafka's brokers pass on to the controller (KIP-590): a client counts on it that the changes
-// which it has made through other brokers are known.
+// byLatest is by for what Kafka's brokers pass on to the controller.
 func byLatest[T kmsg.Request](handle func(k *admin.Cluster, rq *request.Request, req T)) func(c *Core, f *conn.Frame) {
 	return func(c *Core, f *conn.Frame) {
 		rq := c.requests.Decode(f)
 		if rq == nil {
 			return
 		}
-		c.catchUp(func() {
-			// Rights go by the image that the handler sees. A client that has left would escape its quota.
-			if rq.Conn() != nil && c.authz.Admit(rq) {
+		c.catchUp(rq, func() {
+			if c.authz.Admit(rq) { // rights go by the image that the handler sees
 				handle(c.admin, rq, rq.Message.(T))
 			}
 		})

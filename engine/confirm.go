@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/internal/mutant"
@@ -16,11 +14,16 @@ import (
 
 // confirmations wait for the controller. One question of a core is under way at a time.
 type confirmations struct {
-	asked, next []func(current bool)
+	asked, next []func(index uint64, err error)
 }
 
 // confirm finds out whether the core's image has all that was agreed before this call.
 func (c *Core) confirm(then func(current bool)) {
+	c.agreed(func(index uint64, err error) { then(err == nil && c.topics.image.Index() >= index) })
+}
+
+// agreed finds the index of an image that has all that was agreed before this call.
+func (c *Core) agreed(then func(index uint64, err error)) {
 	x := &c.member.confirmations
 	x.next = append(x.next, then)
 	x.ask(c)
@@ -32,45 +35,13 @@ func (x *confirmations) ask(c *Core) {
 	}
 	x.asked, x.next = x.next, nil
 	services{c}.Members(func(m raftmeta.Members, err error) {
-		asked, current := x.asked, err == nil && c.topics.image.Index() >= m.Image
+		asked := x.asked
 		x.asked = nil
 		for _, then := range asked {
-			then(current)
+			then(m.Image, err)
 		}
 		x.ask(c)
 	})
-}
-
-const (
-	// catchUpMost is short: log levels and certificates have to be changed also where there is no controller.
-	catchUpMost  = time.Second
-	catchUpPause = 2 * time.Millisecond
-)
-
-// catchUp calls then when the core's image has all that was agreed before, or after catchUpMost.
-func (c *Core) catchUp(then func()) {
-	if c.others == nil {
-		then()
-		return
-	}
-	end := func(*Core) {
-		if once := then; once != nil {
-			then = nil
-			once()
-		}
-	}
-	var try func(*Core)
-	try = func(*Core) {
-		c.confirm(func(current bool) {
-			if current {
-				end(c)
-			} else if then != nil {
-				c.timers.after(c.now.Mono.Add(catchUpPause), try)
-			}
-		})
-	}
-	c.timers.after(c.now.Mono.Add(catchUpMost), end)
-	try(c)
 }
 
 // confirming wraps the reply to a request about a key, which is about to be asked. The codes that verdicts finds in it

@@ -19,6 +19,7 @@ type membership struct {
 	controller protocol.NodeID
 
 	confirmations confirmations
+	held          []*held
 
 	durable segment.Seq   // of the journal, when it was last seen to move or to have nothing to do
 	moved   clock.Instant // then

@@ -95,19 +95,19 @@ func (s *shareTable) topicDeleted(c *Core, top *topic) {
 func (c *Core) stateHere(s *stateCall, then func(c *Core, resp kmsg.Response)) {
 	home, key := c.id, s.key.String()
 	c.call(c.shares.coreOf(c, key), func(on *Core) {
-		reply := on.shares.confirming(on, key, stateVerdicts, func(resp kmsg.Response) {
-			on.call(home, func(c *Core) { then(c, resp) })
-		})
+		reply := func(resp kmsg.Response) { on.call(home, func(c *Core) { then(c, resp) }) }
+		if s.api == protocol.ReadShareGroupState {
+			reply = on.shares.confirming(on, key, stateVerdicts, reply)
+		}
 		on.shares.Ask(reply, func(tok coord.Token, out *coord.Effects) { s.ask(on.shares.rules, on.now, tok, out) })
 	})
 }
 
 // stateVerdicts finds the answer that a state was never made, at which a consumer throws.
 func stateVerdicts(resp kmsg.Response, _ bool) []*protocol.Code {
-	if r, ok := resp.(*kmsg.ReadShareGroupStateResponse); ok {
-		if code := (*protocol.Code)(&r.Topics[0].Partitions[0].ErrorCode); *code == protocol.InvalidRequest {
-			return []*protocol.Code{code}
-		}
+	got := &resp.(*kmsg.ReadShareGroupStateResponse).Topics[0].Partitions[0]
+	if code := (*protocol.Code)(&got.ErrorCode); *code == protocol.InvalidRequest {
+		return []*protocol.Code{code}
 	}
 	return nil
 }

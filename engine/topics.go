@@ -160,6 +160,7 @@ func (c *Core) install(img *raftmeta.Image) {
 	c.groups.install(c)
 	c.txns.install(c)
 	c.shares.install(c)
+	c.serveHeld()
 }
 
 // inherits says whether one of the resources is the brokers' configs, which every topic

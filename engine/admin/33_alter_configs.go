@@ -42,7 +42,7 @@ func (k *Cluster) AlterConfigs(rq *request.Request, req *kmsg.AlterConfigsReques
 
 // IncrementalAlterConfigs changes single values of resources (KIP-339).
 func (k *Cluster) IncrementalAlterConfigs(rq *request.Request, req *kmsg.IncrementalAlterConfigsRequest) {
-	a := alteration{validateOnly: req.ValidateOnly, loggers: true}
+	a := alteration{validateOnly: req.ValidateOnly, loggers: true, local: k.Local(req)}
 	for i := range req.Resources {
 		a.resources = append(a.resources, resourceOf(req.Resources[i].ResourceType, req.Resources[i].ResourceName))
 	}
@@ -84,6 +84,27 @@ func (k *Cluster) IncrementalAlterConfigs(rq *request.Request, req *kmsg.Increme
 	})
 }
 
+// Local says that a request only sets this broker's log level or has it read its certificates again. That needs no
+// controller, and may be what brings one back.
+func (k *Cluster) Local(req kmsg.Request) bool {
+	alter, is := req.(*kmsg.IncrementalAlterConfigsRequest)
+	if !is {
+		return false
+	}
+	for _, r := range alter.Resources {
+		res := resourceOf(r.ResourceType, r.ResourceName)
+		changes := func(e kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
+			return e.Op != kmsg.IncrementalAlterConfigOpSet || k.ReloadTLS == nil ||
+				!k.Configs.Reloads(res, configdef.Wanted{Name: e.Name, Value: e.Value})
+		}
+		reloads := len(r.Configs) > 0 && !slices.ContainsFunc(r.Configs, changes)
+		if !reloads && res.Type != raftmeta.ResourceBrokerLogger {
+			return false
+		}
+	}
+	return true
+}
+
 func resourceOf(t kmsg.ConfigResourceType, name string) raftmeta.Resource {
 	return raftmeta.Resource{Type: raftmeta.ResourceType(t), Name: name}
 }
@@ -94,6 +115,7 @@ type alteration struct {
 	items        []raftmeta.Item // what becomes of each
 	validateOnly bool
 	loggers      bool           // it may change levels of the log
+	local        bool           // there is nothing to agree on
 	reload       *raftmeta.Item // of this broker, if it is to read its certificates again
 }
 
@@ -130,7 +152,7 @@ func (k *Cluster) alter(a *alteration, plan func(i int) (raftmeta.ResourceEdits,
 			i := slices.IndexFunc(at, func(i int) bool { return &a.items[i] == a.reload })
 			cmd.Resources, at = slices.Delete(cmd.Resources, i, i+1), slices.Delete(at, i, i+1)
 		}
-		k.decide(cmd, len(at), a.validateOnly, func(_ *raftmeta.Image, i int, it raftmeta.Item) {
+		k.decide(cmd, len(at), a.validateOnly || a.local, func(_ *raftmeta.Image, i int, it raftmeta.Item) {
 			a.items[at[i]] = it
 		}, answer)
 	}

@@ -75,7 +75,9 @@ func (s *Set) ask(r *Replica) {
 		return
 	}
 	// An answer may be to cut back to High. Had that risen meanwhile, the leader would seem to lack committed records.
-	s.core.Publish(r, r.committed())
+	if !mutant.HighAfterWant {
+		s.core.Publish(r, r.committed())
+	}
 	if m := l.Marks(); mutant.CutToHigh && m.High < m.End {
 		s.cut(r, m.High, "")
 		return

@@ -166,4 +166,8 @@ const (
 	FenceUnasked = false
 	// RepeatUnasked: nor does it ask before it says that a request had been carried out before.
 	RepeatUnasked = false
+	// ChangeUnasked: a broker judges a change of topics or configs by an image that may be old.
+	ChangeUnasked = false
+	// HighAfterWant: a follower names its High to the leader, and raises it just afterwards.
+	HighAfterWant = false
 )

@@ -24,6 +24,7 @@ var (
 	AckStaged, AckRefused, HighBeforeCut                   bool
 	NeverDiverge, OldGeneration, OpenEarly                 bool
 	NoLease, BeyondUnasked, FenceUnasked, RepeatUnasked    bool
+	ChangeUnasked, HighAfterWant                           bool
 )
 
 // TrustRest takes bits that flip while the broker runs, which the simulation does not have.
@@ -64,6 +65,7 @@ var All = []Mutant{
 	{"never-diverge", &NeverDiverge}, {"old-generation", &OldGeneration}, {"open-early", &OpenEarly},
 	{"no-lease", &NoLease},
 	{"beyond-unasked", &BeyondUnasked}, {"fence-unasked", &FenceUnasked}, {"repeat-unasked", &RepeatUnasked},
+	{"change-unasked", &ChangeUnasked}, {"high-after-want", &HighAfterWant},
 }
 
 // Use switches m on, and all others off.
