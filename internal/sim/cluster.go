@@ -48,6 +48,7 @@ type clusterRun struct {
 	busy       int  // clients that have not ended
 	txns       []*clusterTxn
 	holders    map[int32]holder // of the partitions of "data"; nil: no group consumes them
+	classic    *classicGroup    // may be nil
 }
 
 // node is a machine.
@@ -95,7 +96,7 @@ func RunCluster(seed uint64) (res Result, err error) {
 	}()
 	c.found(seed)
 	c.startClients()
-	c.w.After(100*time.Millisecond, c.fault)
+	c.startFaults(seed)
 	c.runFor(time.Duration(3+c.rng.IntN(4))*time.Second, never)
 	c.finish()
 	return res, nil
@@ -215,6 +216,7 @@ func (n *node) config() engine.Config {
 		"log.cleaner.backoff.ms": "200", "log.cleaner.dedupe.buffer.size": "65536", raftmeta.MinInSync: "2",
 		"replica.lag.time.max.ms": "300", "log.retention.check.interval.ms": "200"}
 	maps.Copy(cfg.Static, groupSettings())
+	cfg.Groups.InitialRebalanceDelayMs, cfg.Groups.MinSessionTimeoutMs = 10, classicTimeout
 	cfg.MemoryBytes, cfg.CacheBytes = int64(cfg.Cores)*(32<<20), int64(cfg.Cores)<<(12+rng.IntN(9))
 	cfg.JournalFile, cfg.JournalMaxBytes = 256<<10, int64(cfg.Cores)*(2<<20)
 	if n.run.little != nil {
@@ -286,6 +288,9 @@ func (c *clusterRun) finish() {
 	c.drainShares()
 	if c.holders != nil {
 		c.awaitHolders()
+	}
+	if c.classic != nil {
+		c.classic.await()
 	}
 	c.ending = true
 	c.check(c.runFor(healPatience, func() bool { return c.busy == 0 && c.unsettled(true) == "" }),

@@ -21,6 +21,7 @@ type clusterClient struct {
 	in      []byte
 	waiting []asked
 	corr    int32
+	longer  time.Duration // than clientPatience it waits
 }
 
 // clientPatience is how long it waits for an answer.
@@ -49,7 +50,7 @@ func (k *clusterClient) ask(n *node, req kmsg.Request, then func(kmsg.Response))
 	resp.SetVersion(req.GetVersion())
 	k.waiting = append(k.waiting, asked{corr, resp, then})
 	k.conn.Write(clusterFormat.AppendRequest(nil, req, corr))
-	k.run.w.After(clientPatience, func() {
+	k.run.w.After(clientPatience+k.longer, func() {
 		if len(k.waiting) > 0 && k.waiting[0].corr == corr {
 			k.hangUp()
 		}

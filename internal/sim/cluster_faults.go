@@ -18,8 +18,36 @@ func (c *clusterRun) fault() {
 		return
 	}
 	c.w.After(c.upTo(anyOf(c, []time.Duration{20, 300, 600})*time.Millisecond), c.fault)
-	n, p := anyOf(c, c.nodes), anyOf(c, c.parts)
-	switch c.rng.IntN(26) {
+	c.strike(anyOf(c, c.nodes), anyOf(c, c.parts), c.rng.IntN(faultKinds))
+}
+
+// insist has one kind of fault happen often beside the others, to one partition as a rule. An even mix hardly ever
+// lets two rare moments meet (Groce et al., Swarm Testing, 2012).
+func (c *clusterRun) insist(kind, part int, pause time.Duration) {
+	if c.healing {
+		return
+	}
+	c.w.After(c.upTo(pause), func() { c.insist(kind, part, pause) })
+	c.strike(anyOf(c, c.nodes), anyOf(c, []*modelPart{c.parts[part], c.parts[part], anyOf(c, c.parts)}), kind)
+}
+
+// faultKinds are the cases of strike. From operatorKinds on most leave brokers running, and may come thick and fast.
+const faultKinds, operatorKinds = 26, 14
+
+func (c *clusterRun) startFaults(seed uint64) {
+	c.w.After(100*time.Millisecond, c.fault)
+	if seed%2 == 1 {
+		return
+	}
+	c.w.After(100*time.Millisecond, func() {
+		part := c.rng.IntN(len(c.parts))
+		c.insist(c.rng.IntN(faultKinds), part, faultMost/2)
+		c.insist(operatorKinds+c.rng.IntN(faultKinds-operatorKinds), part, faultMost/time.Duration(3+c.rng.IntN(20)))
+	})
+}
+
+func (c *clusterRun) strike(n *node, p *modelPart, kind int) {
+	switch kind {
 	case 0, 1, 2:
 		n.doom = func() { c.kill(n, c.w.Chance(0.5)) }
 	case 3:
@@ -84,15 +112,16 @@ func (c *clusterRun) overtake(cmd raftmeta.Command, arrive func()) {
 		arrive()
 		return
 	}
-	var await func()
-	await = func() {
-		if n.broker != nil && c.list.last().Broker(n.id).Active() {
-			arrive()
-		} else {
-			c.w.After(time.Millisecond, await)
-		}
+	c.when(func() bool { return n.broker != nil && c.list.last().Broker(n.id).Active() }, arrive)
+}
+
+// when does something as soon as a condition is seen to hold.
+func (c *clusterRun) when(holds func() bool, do func()) {
+	if holds() {
+		do()
+		return
 	}
-	await()
+	c.w.After(time.Millisecond, func() { c.when(holds, do) })
 }
 
 // newcomer is a broker that a command would add to an in-sync set, or nil.
@@ -179,18 +208,12 @@ func (c *clusterRun) restart(n *node) {
 	}
 	n.stopping = true
 	broker.Stop()
-	var await func()
-	await = func() {
-		switch {
-		case n.broker != broker:
-		case n.ended():
+	c.when(func() bool { return n.broker != broker || n.ended() }, func() {
+		if n.broker == broker {
 			c.w.Tally[CleanStops]++
 			c.kill(n, false)
-		default:
-			c.w.After(10*time.Millisecond, await)
 		}
-	}
-	await()
+	})
 }
 
 // partition cuts a broker off from some of the others and the quorum, in one direction or in both.

@@ -50,6 +50,12 @@ func (c *clusterRun) startClients() {
 	if c.w.Chance(0.5) {
 		c.consume()
 	}
+	if c.w.Chance(0.3) {
+		c.administer()
+	}
+	if c.w.Chance(0.5) {
+		c.consumeClassic()
+	}
 }
 
 // writeInOrder is an idempotent producer with up to three batches on their way, which it sends until they are taken.

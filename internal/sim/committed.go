@@ -29,5 +29,5 @@ var Committed = []struct {
 	{"storage", 939, "in long turns a reader looked at the windows of its answer one after the other, for ever"},
 	{"broker", 57078, "a checkpoint kept a transaction's offsets, and the journal lost the record that opened it"},
 	{"broker", 57832, "a transaction's offsets were refused for a guard that their log had lost by moving"},
-	{"cluster", 69, "a follower's High rose between its question and the answer, and it refused its leader"},
+	{"cluster", 271, "a partition was frozen for its move while its leader answered a follower: a panic"},
 }

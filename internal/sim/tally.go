@@ -116,6 +116,7 @@ const (
 	Emptied
 	Squeezed
 	Rotten
+	Administered
 
 	// Of a secured broker.
 	Logins
@@ -161,7 +162,7 @@ var counterNames = [numCounters]string{
 
 	"leaders changed", "eligible replicas elected", "unclean elections", "reassignments", "proposals without an answer",
 	"times without a quorum", "network partitions", "brokers paused", "disks replaced", "disks full",
-	"replicas damaged",
+	"replicas damaged", "changes of topics made through any broker",
 	"logins by SASL", "requests of guests allowed", "requests of guests denied", "TLS records changed on their way",
 	"answers with a throttle time",
 }
@@ -234,6 +235,7 @@ var Scenarios = []Scenario{
 			Acked, Consumed, Commits, Trims, Transactions, Truncated, PowerLosses, Kills, CleanStops, Hiccups, Jumps,
 			Elected, Eligible, Unclean, Reassigned, Undecided, Leaderless, Partitioned, Paused, Emptied, Squeezed,
 			Populated, Drops, Fenced, Handed, Shared, Redelivered, Settled, Greedy, Rotten, JournalErrors,
+			Administered, Assigned,
 		},
 	},
 	{
