@@ -375,6 +375,25 @@ func TestFindMatchesNaiveScan(t *testing.T) {
 	}
 }
 
+// All records may be deleted at any step of a search. That is no error: it names no offset that could be out of range.
+func TestFindWhileRecordsAreDeleted(t *testing.T) {
+	for n := range 48 {
+		c, turns := newColdLog(t, uint64(n/8), 100_000), n%8
+		s, end := homeOf(c.log), c.log.Marks().End
+		id := s.FindTime(c.log, c.times[end/2])
+		for range turns {
+			c.perform(len(c.waiting))
+			c.turn()
+		}
+		s.SetStart(c.log, end)
+		if res := c.await(s, id); res.Code != protocol.None {
+			t.Errorf("after %d turns: %v", turns, res.Code)
+		}
+		c.settle()
+		c.stop()
+	}
+}
+
 // TestReadsAreBoundedPerTurn (a turn here may use up what another left): whatever is asked, a turn checks only so much, and with
 // writers about the disk gets one small read at a time.
 func TestReadsAreBoundedPerTurn(t *testing.T) {

@@ -82,13 +82,13 @@ func (rd *reader) findFrom(f *finding) {
 func (rd *reader) findPlace(r *reading) bool {
 	f, l := r.find, r.log
 	f.from = max(f.from, l.marks.Start)
-	if r.seg != nil && !r.seg.gone && r.pos >= 0 {
-		r.from = f.from
-		return true // in the midst of one
-	}
 	if f.from >= min(f.end, l.marks.End) {
 		rd.answer(r, protocol.None)
 		return false
+	}
+	if r.seg != nil && !r.seg.gone && r.pos >= 0 {
+		r.from = f.from
+		return true // in the midst of one
 	}
 	g := l.segmentOf(f.from)
 	for g != nil && (g.maxTime() < f.ts || g.end <= f.from) {
