@@ -188,7 +188,11 @@ func (c *Core) deleteShareOffsets(rq *request.Request, req *kmsg.DeleteShareGrou
 func (c *Core) dropStates(name string, topics []record.Named, then func(c *Core, codes stateCodes)) {
 	c.shareStep(name, func(g *shares.Group, t *group.Turn) { g.Ends(t, topics) }, func(c *Core, code protocol.Code) {
 		if code != protocol.None {
-			then(c, stateCodes{{Topic: topics[0].Topic}: code})
+			codes := make(stateCodes)
+			for _, t := range topics {
+				codes[shares.Place{Topic: t.Topic}] = code
+			}
+			then(c, codes)
 			return
 		}
 		c.endStates(name, topics, then)

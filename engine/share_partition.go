@@ -172,8 +172,8 @@ func (s *sharePart) start(c *Core, known int64, then func(c *Core, start int64))
 				s.loaded(c, r.Code)
 				return
 			}
-			if r.Offset < 0 {
-				r.Offset = s.part.Log.Marks().High
+			if high := s.part.Log.Marks().High; r.Offset < 0 || r.Offset > high { // another leader may write there
+				r.Offset = high
 			}
 			then(c, r.Offset)
 		})
