@@ -38,6 +38,7 @@ type clusterRun struct {
 	cut   map[[2]protocol.NodeID]int // from, to: so many faults hold back what is sent; 0 is the quorum
 	pipes []*pipe
 
+	harsh      bool // in every second run: faults that insist, broken links, compressed batches, tools
 	durability segment.Durability
 	little     *rand.Rand // nil: brokers have memory enough
 	also       []string   // log directories beside the first
@@ -78,7 +79,7 @@ type node struct {
 // RunCluster runs one seed of three or four brokers. An error names the rule that was broken.
 func RunCluster(seed uint64) (res Result, err error) {
 	w := New(seed)
-	c := &clusterRun{w: w, rng: w.Rand(), cut: map[[2]protocol.NodeID]int{}}
+	c := &clusterRun{w: w, rng: w.Rand(), cut: map[[2]protocol.NodeID]int{}, harsh: seed%2 == 0}
 	defer func() {
 		for _, n := range c.nodes {
 			w.note(n.w.Trace())
@@ -96,7 +97,7 @@ func RunCluster(seed uint64) (res Result, err error) {
 	}()
 	c.found(seed)
 	c.startClients()
-	c.startFaults(seed)
+	c.startFaults()
 	c.runFor(time.Duration(3+c.rng.IntN(4))*time.Second, never)
 	c.finish()
 	return res, nil

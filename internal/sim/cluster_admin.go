@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -55,15 +57,8 @@ func stepInLife(topic string, step int) kmsg.Request {
 }
 
 func codeOfStep(resp kmsg.Response) protocol.Code {
-	switch r := resp.(type) {
-	case *kmsg.CreateTopicsResponse:
-		return protocol.Code(r.Topics[0].ErrorCode)
-	case *kmsg.IncrementalAlterConfigsResponse:
-		return protocol.Code(r.Resources[0].ErrorCode)
-	case *kmsg.CreatePartitionsResponse:
-		return protocol.Code(r.Topics[0].ErrorCode)
-	case *kmsg.DeleteTopicsResponse:
-		return protocol.Code(r.Topics[0].ErrorCode)
+	if resp == nil {
+		return protocol.RequestTimedOut
 	}
-	return protocol.RequestTimedOut
+	return cmp.Or(codesIn(reflect.ValueOf(resp))...)
 }

@@ -93,7 +93,7 @@ func (k *clusterClient) fetch(n *node, p *modelPart, at int64, each func(r *batc
 		hidden := hiding{coming: got.AbortedTransactions}
 		for v, rest, err := batch.Next(got.RecordBatches); err == nil; v, rest, err = batch.Next(rest) {
 			k.run.check(v.CheckCRC(), "%v: a damaged batch is served", p)
-			for it, hide := v.Records(v.RecordBytes()), hidden.hides(v); !hide && it.Next(); {
+			for it, hide := v.Records(plainOf(v)), hidden.hides(v); !hide && it.Next(); {
 				if it.Record.Offset >= at {
 					each(&it.Record, unpadded(&it.Record))
 				}
@@ -122,6 +122,9 @@ func (k *clusterClient) produce(n *node, p *modelPart, v batch.View, acks int16,
 // batchOf pads values, a few of them beyond all buffers.
 func (c *clusterRun) batchOf(o batch.Options, values ...string) batch.View {
 	var b batch.Builder
+	if c.harsh && c.w.Chance(0.3) { // a helper looks at it, while the lead may go
+		o.Codec = batch.Snappy
+	}
 	b.Reset(o)
 	for _, value := range values {
 		pad := c.rng.IntN(anyOf(c, []int{10, 100, 1500}))
@@ -132,6 +135,18 @@ func (c *clusterRun) batchOf(o batch.Options, values ...string) batch.View {
 	}
 	v, _ := b.Finish()
 	return v
+}
+
+// plainOf are the bytes of a batch's records.
+func plainOf(v batch.View) []byte {
+	if v.Codec() == batch.None {
+		return v.RecordBytes()
+	}
+	plain, err := v.Inflate(nil, 1<<20)
+	if err != nil {
+		panic(broken("a batch that is served cannot be inflated: " + err.Error()))
+	}
+	return plain
 }
 
 func unpadded(r *batch.Record) string { return string(bytes.TrimRight(r.Value, " ")) }

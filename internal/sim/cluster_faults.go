@@ -34,12 +34,13 @@ func (c *clusterRun) insist(kind, part int, pause time.Duration) {
 // faultKinds are the cases of strike. From operatorKinds on most leave brokers running, and may come thick and fast.
 const faultKinds, operatorKinds = 26, 14
 
-func (c *clusterRun) startFaults(seed uint64) {
+func (c *clusterRun) startFaults() {
 	c.w.After(100*time.Millisecond, c.fault)
-	if seed%2 == 1 {
+	if !c.harsh {
 		return
 	}
 	c.w.After(100*time.Millisecond, func() {
+		c.sever(anyOf(c, []time.Duration{20, 200, 2000}) * time.Millisecond)
 		part := c.rng.IntN(len(c.parts))
 		c.insist(c.rng.IntN(faultKinds), part, faultMost/2)
 		c.insist(operatorKinds+c.rng.IntN(faultKinds-operatorKinds), part, faultMost/time.Duration(3+c.rng.IntN(20)))
@@ -89,6 +90,17 @@ func (c *clusterRun) strike(n *node, p *modelPart, kind int) {
 		c.rot(n, p)
 	default:
 		c.favour(n)
+	}
+}
+
+// sever breaks connections between brokers, one at a time.
+func (c *clusterRun) sever(pause time.Duration) {
+	if c.healing {
+		return
+	}
+	c.w.After(c.upTo(pause), func() { c.sever(pause) })
+	if len(c.pipes) > 0 {
+		anyOf(c, c.pipes).out.Close()
 	}
 }
 

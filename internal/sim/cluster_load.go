@@ -56,6 +56,9 @@ func (c *clusterRun) startClients() {
 	if c.w.Chance(0.5) {
 		c.consumeClassic()
 	}
+	if c.harsh {
+		c.startTools()
+	}
 }
 
 // writeInOrder is an idempotent producer with up to three batches on their way, which it sends until they are taken.

@@ -111,7 +111,7 @@ func (m *clusterSharer) acquire(done func()) {
 func valuesOf(records []byte) map[int64]string {
 	values := map[int64]string{}
 	for v, rest, err := batch.Next(records); err == nil; v, rest, err = batch.Next(rest) {
-		for it := v.Records(v.RecordBytes()); !v.IsControl() && it.Next(); {
+		for it := v.Records(plainOf(v)); !v.IsControl() && it.Next(); {
 			values[it.Record.Offset] = unpadded(&it.Record)
 		}
 	}
