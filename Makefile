@@ -121,7 +121,8 @@ test-kernel: build ## what leans on the kernel, under another Linux with cgroup 
 		./netio ./internal/vfs ./test/broker
 
 race: ## unit tests under the race detector (needs a C compiler)
-	CGO_ENABLED=1 go test -race -count=1 -p $(JOBS) -timeout 20m ./...
+	CGO_ENABLED=1 go test -race -count=1 -p $(JOBS) -timeout 20m $$(go list ./... | grep -vE '/(internal/sim|segment)$$')
+	CGO_ENABLED=1 go test -race -count=1 -p $(JOBS) -timeout 20m -short ./internal/sim ./segment # a seed runs in one goroutine
 
 cover: ## unit tests with coverage; report in .cache/cover.html
 	@mkdir -p .cache

@@ -150,10 +150,14 @@ func TestEndToEndReadsAll(t *testing.T) {
 		r := mustRun(t, w)
 		whole(t, r)
 		// A whole run has read all that was due within it.
-		n := r.Latencies[result.EndToEnd].Count
-		if want := int64(2 * 2000 * w.Duration.Seconds()); n < want*98/100 || n > want*102/100 ||
-			len(r.Readers) != 2 || r.Readers[0].EndToEnd.Count != n/2 {
-			t.Errorf("%s: %d messages received by 2 groups, not about %d", codec, n, want)
+		want, due := int64(2000*w.Duration.Seconds()), r.Readers[0].EndToEnd.Count
+		if due < want*98/100 || due > want*102/100 || len(r.Readers) != 2 || r.Readers[1].EndToEnd.Count != due {
+			t.Errorf("%s: not about %d messages for each of 2 groups: %d", codec, want, due)
+		}
+		// What was due before counts only if it took longer than the measurement.
+		all := r.Latencies[result.EndToEnd]
+		if all.Count < 2*due || all.Count > 2*due && all.Max < float64(w.Duration.Microseconds()) {
+			t.Errorf("%s: %d latencies of twice %d messages", codec, all.Count, due)
 		}
 	}
 }

@@ -103,14 +103,19 @@ func TestProducersOfAllCoresTakeTurns(t *testing.T) {
 		p := Start(t, "", "--io", io, "--cores", "2")
 		createTopic(t, client(t, p), "hot", 1, nil)
 		req, turns := produceOne("hot", 900_000), make([]int, producers)
+		frame := wire.Frame(req) // or the turns would be those of this process
 		var answers atomic.Int32
-		var ended sync.WaitGroup
+		var dialled, ended sync.WaitGroup
+		dialled.Add(producers)
 		for i := range turns {
 			conn := wire.Over(p.Dial(t), time.Minute)
 			ended.Go(func() {
+				dialled.Done()
+				dialled.Wait() // or the first have used up the answers before the last is there
 				for ; answers.Load() < producers*rounds; answers.Add(1) {
-					if _, err := conn.Ask(req); err != nil {
-						t.Error(err)
+					sent := conn.SendFrame(req, frame)
+					if _, err := conn.Take(); sent != nil || err != nil {
+						t.Error(sent, err)
 						return
 					}
 					turns[i]++

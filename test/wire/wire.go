@@ -51,10 +51,18 @@ func (c *Conn) Ask(req kmsg.Request) (kmsg.Response, error) {
 }
 
 // Send does not wait for the answer.
-func (c *Conn) Send(req kmsg.Request) error {
+func (c *Conn) Send(req kmsg.Request) error { return c.SendFrame(req, Frame(req)) }
+
+// Frame is a request as it is sent.
+func Frame(req kmsg.Request) []byte {
+	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("wire")).AppendRequest(nil, req, 7)
+}
+
+// SendFrame is Send for a request that was encoded before.
+func (c *Conn) SendFrame(req kmsg.Request, frame []byte) error {
 	c.asked = append(c.asked, req)
 	_ = c.SetDeadline(time.Now().Add(c.patience))
-	_, err := c.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("wire")).AppendRequest(nil, req, 7))
+	_, err := c.Write(frame)
 	return ended(err)
 }
 
