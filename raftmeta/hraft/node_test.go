@@ -293,7 +293,9 @@ func TestLeaderAloneDescribesNothing(t *testing.T) {
 	}
 	r.kill((i + 1) % 3)
 	r.kill((i + 2) % 3)
-	if describe() == nil && describe() == nil && describe() == nil { // the last answers of the two may count
-		t.Fatal("it speaks for the quorum")
+	for granted := 0; describe() == nil; granted++ {
+		if granted == 2 { // the last answers of the two may count
+			t.Fatal("it speaks for the quorum")
+		}
 	}
 }
