@@ -83,12 +83,12 @@ func (c *Coordinator) consumerHeartbeat(tok Token, client consumer.Client,
 		s.heard(req.MemberID, resp.ErrorCode)
 		return
 	}
-	code = c.establish(p, g, strings.Clone(req.Group), func(t *consumer.Turn) bool {
+	why := c.establish(p, g, strings.Clone(req.Group), func(t *consumer.Turn) bool {
 		serve(t)
 		return resp.ErrorCode == 0
 	}, done)
-	if resp == nil {
-		refuse(code, "")
+	if why != "" {
+		refuse(protocol.GroupIdNotFound, "The classic group cannot become a consumer group: "+why+".")
 	} else if resp.ErrorCode != 0 {
 		c.reply(tok, resp)
 	}

@@ -13,16 +13,18 @@ import (
 // and has those of the other.
 
 // establish makes a consumer group where there is none, or one of the other type. join has the first
-// member join; if it cannot, nothing has changed.
+// member join; if it cannot, nothing has changed. It says why a classic group stays one.
 func (c *Coordinator) establish(p *partition, old *group, name string,
-	join func(t *consumer.Turn) bool, done func(protocol.Code)) protocol.Code {
+	join func(t *consumer.Turn) bool, done func(protocol.Code)) (why string) {
 	state := consumer.New(name)
 	t := state.Begin(c.world(name))
-	if old != nil && len(old.members) > 0 && !old.mayUpgrade(t) {
-		return protocol.GroupIdNotFound
+	if old != nil && len(old.members) > 0 {
+		if why := old.upgrade(t); why != "" {
+			return why
+		}
 	}
 	if !join(t) {
-		return protocol.None // it has said why
+		return "" // it has said why
 	}
 	if old != nil {
 		p.remove(old)
@@ -42,15 +44,18 @@ func (c *Coordinator) establish(p *partition, old *group, name string,
 	}
 	s.note(0)
 	s.store()
-	return protocol.None
+	return ""
 }
 
-// mayUpgrade makes the state of a consumer group of the classic one's, if all that its members said
-// can be read.
-func (g *group) mayUpgrade(t *consumer.Turn) bool {
-	o := &g.c.o.Consumer
-	if !o.Upgrade || g.protocolType != consumerType || len(g.members) > o.MaxSize {
-		return false
+// upgrade makes the state of a consumer group of the classic one's, or says why not.
+func (g *group) upgrade(t *consumer.Turn) (why string) {
+	switch o := &g.c.o.Consumer; {
+	case !o.Upgrade:
+		return "group.consumer.migration.policy forbids it"
+	case g.protocolType != consumerType:
+		return "its members are no consumers"
+	case len(g.members) > o.MaxSize:
+		return "it is larger than group.consumer.max.size"
 	}
 	chosen := g.protocol
 	if chosen == nil {
@@ -69,11 +74,9 @@ func (g *group) mayUpgrade(t *consumer.Turn) bool {
 		for _, p := range m.protocols {
 			info.Classic.Protocols = append(info.Classic.Protocols, record.Protocol{Name: p.name, Metadata: p.metadata})
 		}
-		heard = append(heard, consumer.Heard{
-			ID: m.id, Info: info, Metadata: m.metadata(chosen), Assignment: m.assignment,
-		})
+		heard = append(heard, consumer.Heard{ID: m.id, Info: info, Assignment: m.assignment})
 	}
-	return t.Convert(g.generation, heard)
+	return t.Convert(g.generation, *chosen, heard)
 }
 
 // downgrade makes the turn under way the last one: only members of the classic protocol are left. The

@@ -19,6 +19,8 @@ type script struct {
 	t      protocol.TopicID // of topic t
 	topics []string         // that classic players subscribe to
 	lines  []string
+
+	subscribed, assigned []byte // user data of their assignor
 }
 
 // player is a consumer of either protocol.
@@ -139,7 +141,7 @@ func (s *script) classic(name string, owns []int32) {
 func (s *script) join(name string) {
 	p := s.who(name)
 	m := kmsg.NewConsumerMemberMetadata()
-	m.Version, m.Topics = 3, []string{"t"}
+	m.Version, m.Topics, m.UserData = 3, []string{"t"}, s.subscribed
 	if s.topics != nil {
 		m.Topics = s.topics
 	}
@@ -171,6 +173,7 @@ func (s *script) sync(name string, all int32) {
 	r.ProtocolType, r.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
 	if all > 0 {
 		v := kmsg.NewConsumerMemberAssignment()
+		v.UserData = s.assigned
 		v.Topics = []kmsg.ConsumerMemberAssignmentTopic{{Topic: "t", Partitions: []int32{0, 1, 2, 3}[:all]}}
 		r.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: p.id, MemberAssignment: v.AppendTo(nil)}}
 	}

@@ -197,6 +197,19 @@ var scripts = map[string]func(s *script){
 		s.beat("c")
 		s.sync("c", 0)
 	},
+	"user-data": func(s *script) {
+		s.subscribed, s.assigned = []byte{0, 0, 0, 1}, []byte("x") // sticky assignors have the first
+		s.classic("a", nil)
+		s.join("a")
+		s.join("a")
+		s.sync("a", 4)
+		s.hb("c")
+		s.assigned = nil
+		s.join("a")
+		s.sync("a", 4)
+		s.hb("c")
+		s.describe()
+	},
 	"rolled": func(s *script) {
 		i, j := "i", "j"
 		s.who("a").instance, s.who("b").instance = &i, &i

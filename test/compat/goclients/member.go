@@ -17,7 +17,7 @@ func runMember(ctx context.Context) error {
 	topic, isRegex := strings.CutPrefix(os.Getenv("IN"), "^")
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(bootstrap), kgo.ConsumerGroup(os.Getenv("GROUP")), kgo.ConsumeTopics(topic),
-		kgo.Balancers(kgo.RangeBalancer()), kgo.DisableAutoCommit(), kgo.MetadataMaxAge(time.Second),
+		kgo.DisableAutoCommit(), kgo.MetadataMaxAge(time.Second),
 		kgo.MetadataMinAge(500 * time.Millisecond), kgo.HeartbeatInterval(500 * time.Millisecond),
 		kgo.SessionTimeout(10 * time.Second), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 	}
@@ -26,6 +26,9 @@ func runMember(ctx context.Context) error {
 	}
 	if i := os.Getenv("INSTANCE"); i != "" {
 		opts = append(opts, kgo.InstanceID(i))
+	}
+	if os.Getenv("ASSIGNOR") == "range" {
+		opts = append(opts, kgo.Balancers(kgo.RangeBalancer()))
 	}
 	if os.Getenv("PROTOCOL") == "consumer" {
 		opts = append(opts, kgo.ServerSideBalancer())

@@ -29,7 +29,8 @@ public class Member {
         if (!server) {
             p.put("heartbeat.interval.ms", "500");
             p.put("session.timeout.ms", "10000"); // as the others: it begins anew whenever the coordinator moves
-            p.put("partition.assignment.strategy", "org.apache.kafka.clients.consumer.RangeAssignor");
+            p.put("partition.assignment.strategy", "org.apache.kafka.clients.consumer."
+                    + (System.getenv("ASSIGNOR").equals("range") ? "RangeAssignor" : "CooperativeStickyAssignor"));
         }
         Thread quit = new Thread(() -> {
             try {

@@ -12,7 +12,8 @@ conf = {"bootstrap.servers": env["BOOTSTRAP"], "group.id": env["GROUP"], "group.
 if env["INSTANCE"]:
     conf["group.instance.id"] = env["INSTANCE"]
 if env["PROTOCOL"] == "classic":
-    conf |= {"heartbeat.interval.ms": 500, "session.timeout.ms": 10000, "partition.assignment.strategy": "range"}
+    conf |= {"heartbeat.interval.ms": 500, "session.timeout.ms": 10000,
+             "partition.assignment.strategy": env["ASSIGNOR"]}
 
 stop, refused = threading.Event(), False
 

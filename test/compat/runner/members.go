@@ -20,20 +20,21 @@ import (
 // crew is one group whose members are three clients, each in a process of its own, that are rolled from the
 // classic protocol to the consumer protocol and back while records come and the broker is killed.
 //
-// A member's program gets BOOTSTRAP, IN (a topic, or ^regex), GROUP, PROTOCOL and INSTANCE (a static member's)
-// by environment. It says "READ value" of every record, commits, and says "HAS topic-partition …" whenever
+// A member's program gets BOOTSTRAP, IN (a topic, or ^regex), GROUP, PROTOCOL, ASSIGNOR and INSTANCE (a static
+// member's) by environment. It says "READ value" of every record, commits, and says "HAS topic-partition …" whenever
 // that changes. A line or the end of its input has it leave. It repeats a commit that failed, and no other: that
 // would hide one that was acknowledged and lost.
 type crew struct {
-	c       *campaign
-	topic   string
-	group   string
-	in      string // what they subscribe to
-	client  *kgo.Client
-	running map[string]hand
-	named   bool // they are static members
-	written int
-	all     []*process.Process // that ever ran
+	c        *campaign
+	topic    string
+	group    string
+	in       string // what they subscribe to
+	client   *kgo.Client
+	running  map[string]hand
+	named    bool   // they are static members
+	assignor string // of classic members
+	written  int
+	all      []*process.Process // that ever ran
 }
 
 // hands are the programs, by client.
@@ -66,15 +67,19 @@ func (c *campaign) members(ctx context.Context) {
 	}
 	defer m.client.Close()
 	defer m.end()
+	first := "cooperative-sticky"
+	if strings.Contains(c.broker.what, "Apache Kafka") { // 4.3 does not convert such a group while librdkafka leads it
+		first = "range"
+	}
 	for _, s := range []struct {
 		name string
 		do   func(ctx context.Context) error
 	}{
-		{"three clients share a classic group", m.roll("classic")},
-		{"one after the other takes the consumer protocol", m.roll("consumer")},
+		{"three clients share a classic group", m.roll("classic", first)},
+		{"one after the other takes the consumer protocol", m.roll("consumer", "range")},
 		{"they go on after kill -9 of the broker", m.crash},
 		{"static members come back to what they had", m.static},
-		{"one after the other goes back to the classic protocol", m.roll("classic")},
+		{"one after the other goes back to the classic protocol", m.roll("classic", "range")},
 		{"what was committed is all there is", m.committed},
 		{"a regex finds topics that come later", m.regex},
 	} {
@@ -97,7 +102,7 @@ func (m *crew) start(client, protocol string) error {
 	}
 	cmd := hands[client](m.c.tools)
 	cmd.Env = append(os.Environ(), "BOOTSTRAP="+m.c.broker.addr, "IN="+m.in, "GROUP="+m.group,
-		"PROTOCOL="+protocol, "INSTANCE="+instance, "FOREIGN=", "PREFIX=")
+		"PROTOCOL="+protocol, "ASSIGNOR="+m.assignor, "INSTANCE="+instance, "FOREIGN=", "PREFIX=")
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		return err
@@ -137,8 +142,9 @@ func (m *crew) end() {
 }
 
 // roll has one client after the other leave and come back with a protocol, while records are written.
-func (m *crew) roll(protocol string) func(ctx context.Context) error {
+func (m *crew) roll(protocol, assignor string) func(ctx context.Context) error {
 	return func(ctx context.Context) error {
+		m.assignor = assignor
 		for _, client := range order {
 			if err := m.leave(client); err != nil {
 				return err
