@@ -182,6 +182,9 @@ func (s *consumers) heartbeat(req *kmsg.HeartbeatRequest) protocol.Code {
 		return protocol.IllegalGeneration
 	}
 	s.alive(m)
+	if members, classic := s.group.Len(); members == classic { // it may not become classic, and has no leader
+		s.serve((*consumer.Turn).Refresh, func(protocol.Code) {})
+	}
 	if !s.group.Behind(m) {
 		return protocol.None
 	}

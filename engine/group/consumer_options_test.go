@@ -81,6 +81,21 @@ func TestMigrationPolicy(t *testing.T) {
 	}
 }
 
+// A static member takes its own place in a group that is full, by either protocol (KAFKA-20601).
+func TestStaticMemberOfAFullGroup(t *testing.T) {
+	o := Defaults()
+	o.Consumer.MaxSize = 1
+	s := newStage(t, o)
+	for _, step := range [][2]string{
+		{"hb a join instance=i", "NONE"}, {"hb a away instance=i", "NONE"}, {"hb b join instance=j", "GROUP_MAX_SIZE"},
+		{"hb b join instance=i", "NONE"}, {"join c instance=j", "GROUP_MAX_SIZE"}, {"join c instance=i", "NONE"},
+	} {
+		if got := s.last(step[0]); !strings.Contains(got, step[1]) {
+			t.Errorf("%s: %s", step[0], got)
+		}
+	}
+}
+
 // Where the protocol is disabled nobody joins by it, and groups that were there come to their end.
 func TestDisabledProtocol(t *testing.T) {
 	s := newStage(t, Defaults())

@@ -2,6 +2,7 @@ package group
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/group/consumer"
+	"millrace/internal/clock"
 	"millrace/protocol"
 )
 
@@ -21,12 +23,15 @@ type reader struct {
 	classic bool
 	id      string
 	epoch   int32 // or generation; 0: it is to join
-	has     map[string][]int32
-	joined  bool     // classic: it is to sync
-	leads   []string // classic: whom it assigns to
-	again   bool     // native: it had no response, and says all
-	waits   int      // requests that are not answered
-	life    int      // requests of an earlier one mean nothing
+	has     []int32
+	joined  bool                           // classic: it is to sync
+	leads   []kmsg.JoinGroupResponseMember // classic: whom it assigns to
+	again   bool                           // native: it had no response, and says all
+	waits   int                            // requests that are not answered
+	life    int                            // requests of an earlier one mean nothing
+
+	instance *string       // of a static one
+	until    clock.Instant // it reads no longer without an answer
 }
 
 // rolled is a group whose members change their protocol while disks fail and brokers are killed.
@@ -39,53 +44,81 @@ type rolled struct {
 	acked int64
 	read  int64
 	types map[string]int // of the group, as seen
+
+	cooperative bool // classic members keep their partitions while they join (KIP-429)
 }
 
 type question struct {
 	p      *reader
 	life   int
 	offset int64
+	sent   clock.Instant
 }
 
+const readerSession = 10 * time.Second
+
+var rolls = flag.Uint64("rolls", 1500, "seeds of TestRolledGroups")
+
 // TestRolledGroups lets members of both protocols be in one group, which becomes of the other type under
-// them. Each token is answered once; offsets do not go back; what is loaded is what lives; and once all
-// obey, each partition is read by one.
+// them. Each token is answered once; offsets do not go back; what is loaded is what lives; no partition has two
+// readers; nobody gets an error that ends a consumer; and once all obey, each partition is read.
 func TestRolledGroups(t *testing.T) {
 	types := map[string]int{}
-	for seed := range uint64(60) {
-		o := Defaults()
-		o.Seed, o.InitialDelay = seed, 0
-		w := &rolled{stage: newStage(t, o), r: rand.New(rand.NewPCG(seed, 9)), asked: map[Token]*question{}, acked: -1, read: -1, types: types}
-		for i := range 4 {
-			p := &reader{name: fmt.Sprint("m", i), classic: i%2 == 0}
-			w.all = append(w.all, p)
-			w.anew(p)
-		}
-		for range 400 {
-			w.act(w.all[w.r.IntN(len(w.all))])
-			w.look()
-			if t.Failed() {
-				t.Fatalf("seed %d", seed)
-			}
-		}
-		for range 60 {
-			for _, p := range w.all {
-				w.next(p)
-				w.store(len(w.onWay), protocol.None)
-			}
-			w.pass(1500 * time.Millisecond)
-		}
-		w.complete(seed)
-		if t.Failed() {
-			t.Fatalf("seed %d", seed)
-		}
+	for seed := range *rolls {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { newRolled(t, seed, types).play() })
 	}
 	if types["classic"] < 100 || types["consumer"] < 100 {
 		t.Errorf("the groups were mostly of one type: %v", types)
 	}
 }
 
+func newRolled(t *testing.T, seed uint64, types map[string]int) *rolled {
+	r, o := rand.New(rand.NewPCG(seed, 9)), Defaults()
+	o.Seed, o.InitialDelay, o.Consumer.Downgrade = seed, 0, r.IntN(8) > 0
+	w := &rolled{stage: newStage(t, o), r: r, asked: map[Token]*question{}, acked: -1, read: -1, types: types,
+		cooperative: r.IntN(2) == 0}
+	statics := r.IntN(5)
+	for i := range 2 + r.IntN(3) {
+		p := &reader{name: fmt.Sprint("m", i), classic: r.IntN(3) > 0}
+		if i < statics {
+			p.instance = &p.name
+		}
+		w.all = append(w.all, p)
+		w.anew(p)
+	}
+	return w
+}
+
+// play has faults of any length: later ones would often mend what an earlier one left.
+func (w *rolled) play() {
+	for range w.r.IntN(300) {
+		w.act(w.all[w.r.IntN(len(w.all))])
+		w.look()
+	}
+	if w.r.IntN(2) == 0 { // one goes for good
+		w.leave(w.all[0])
+		w.all = w.all[1:]
+	}
+	if w.r.IntN(2) == 0 {
+		w.kill()
+	}
+	for range 80 {
+		for _, p := range w.all {
+			w.next(p)
+			w.store(len(w.onWay), protocol.None)
+		}
+		w.pass(1500 * time.Millisecond)
+	}
+	w.complete()
+}
+
+// fail ends a seed with its last steps.
+func (w *rolled) fail(format string, args ...any) {
+	w.t.Fatalf("%s, after\n%s", fmt.Sprintf(format, args...), strings.Join(w.lines[max(len(w.lines)-30, 0):], "\n"))
+}
+
 func (w *rolled) anew(p *reader) {
+	w.say("%s starts: classic %v, static %v, cooperative %v", p.name, p.classic, p.instance != nil, w.cooperative)
 	p.life++
 	p.id, p.epoch, p.has, p.joined, p.leads, p.again, p.waits = "", 0, nil, false, nil, false, 0
 	if !p.classic {
@@ -99,9 +132,9 @@ func (w *rolled) act(p *reader) {
 		w.next(p)
 	case n < 65:
 		w.commit(p)
-	case n < 82:
+	case n < 80:
 		w.store(w.r.IntN(len(w.onWay)+1), protocol.None)
-	case n < 84:
+	case n < 82:
 		w.store(len(w.onWay), protocol.KafkaStorageError)
 	case n < 86: // rolled
 		w.leave(p)
@@ -118,7 +151,7 @@ func (w *rolled) act(p *reader) {
 
 func (w *rolled) token(p *reader) Token {
 	w.tok++
-	w.asked[w.tok] = &question{p: p, life: p.life}
+	w.asked[w.tok] = &question{p: p, life: p.life, sent: w.now.Mono}
 	p.waits++
 	return w.tok
 }
@@ -134,46 +167,63 @@ func (w *rolled) next(p *reader) {
 	case p.epoch > 0 && p.joined:
 		r := kmsg.NewPtrSyncGroupRequest()
 		r.Version, r.Group, r.MemberID, r.Generation = 3, "g", p.id, p.epoch
-		for i, id := range p.leads {
-			a := kmsg.SyncGroupRequestGroupAssignment{MemberID: id, MemberAssignment: assignment(fmt.Sprint("t", i%4))}
-			if len(p.leads) == 1 {
-				a.MemberAssignment = assignment("t0+t1+t2+t3")
-			} else if i == 0 && len(p.leads) < 4 {
-				a.MemberAssignment = assignment("t0+t3" + strings.Repeat("+t2", 3-len(p.leads)))
-			}
-			r.GroupAssignment = append(r.GroupAssignment, a)
-		}
+		r.InstanceID, r.GroupAssignment = p.instance, deal(p.leads)
 		w.c.Sync(w.now, w.token(p), r, &w.out)
 	case p.epoch > 0:
 		r := kmsg.NewPtrHeartbeatRequest()
-		r.Version, r.Group, r.MemberID, r.Generation = 3, "g", p.id, p.epoch
+		r.Version, r.Group, r.MemberID, r.Generation, r.InstanceID = 3, "g", p.id, p.epoch, p.instance
 		w.c.Heartbeat(w.now, w.token(p), r, &w.out)
 	default:
 		r := kmsg.NewPtrJoinGroupRequest()
 		r.Version, r.Group, r.MemberID, r.ProtocolType = 5, "g", p.id, "consumer"
-		r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = 10_000, 20_000
-		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscribe("t")}}
+		r.InstanceID, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = p.instance, int32(readerSession.Milliseconds()), 20_000
+		says := kmsg.ConsumerMemberMetadata{Version: 1, Topics: []string{"t"},
+			OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "t", Partitions: p.has}}}
+		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "dealt", Metadata: says.AppendTo(nil)}}
 		w.c.Join(w.now, w.token(p), client, r, &w.out)
 	}
 	w.take()
 }
 
+// deal is a leader's assignment. What another member still has goes to nobody.
+func deal(members []kmsg.JoinGroupResponseMember) (all []kmsg.SyncGroupRequestGroupAssignment) {
+	owners := map[int32]int{}
+	for i, m := range members {
+		says, _ := consumer.Subscription(m.ProtocolMetadata)
+		for _, n := range says.OwnedPartitions[0].Partitions {
+			owners[n] |= 1 << i
+		}
+	}
+	for i, m := range members {
+		v := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "t"}}}
+		for n := int32(i); n < 4; n += int32(len(members)) {
+			if owners[n]&^(1<<i) == 0 {
+				v.Topics[0].Partitions = append(v.Topics[0].Partitions, n)
+			}
+		}
+		all = append(all, kmsg.SyncGroupRequestGroupAssignment{MemberID: m.MemberID, MemberAssignment: v.AppendTo(nil)})
+	}
+	return all
+}
+
 func (w *rolled) heartbeat(p *reader) *kmsg.ConsumerGroupHeartbeatRequest {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, "g", p.id, p.epoch
+	r.Version, r.Group, r.MemberID, r.MemberEpoch, r.InstanceID = 1, "g", p.id, p.epoch, p.instance
 	r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	if p.epoch == 0 || p.again {
 		r.RebalanceTimeoutMillis, r.SubscribedTopicNames = 20_000, []string{"t"}
 	}
-	if p.epoch > 0 && len(p.has["t"]) > 0 {
-		r.Topics = append(r.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: w.topics["t"].id, Partitions: p.has["t"]})
+	if p.epoch > 0 && len(p.has) > 0 {
+		r.Topics = append(r.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: w.topics["t"].id, Partitions: p.has})
 	}
 	return r
 }
 
 func (w *rolled) leave(p *reader) {
+	w.say("%s leaves", p.name)
+	p.has = nil
 	switch {
-	case p.epoch <= 0:
+	case p.epoch <= 0, p.classic && p.instance != nil:
 	case p.classic:
 		r := kmsg.NewPtrLeaveGroupRequest()
 		r.Version, r.Group, r.Members = 3, "g", []kmsg.LeaveGroupRequestMember{{MemberID: p.id}}
@@ -181,8 +231,12 @@ func (w *rolled) leave(p *reader) {
 	default:
 		r := w.heartbeat(p)
 		r.MemberEpoch = consumer.Leave
+		if p.instance != nil {
+			r.MemberEpoch = consumer.LeaveStatic
+		}
 		w.c.ConsumerHeartbeat(w.now, w.token(p), consumer.Client{}, r, &w.out)
 	}
+	p.life++
 	w.take()
 }
 
@@ -228,6 +282,7 @@ func (w *rolled) take() {
 func (w *rolled) answered(q *question, resp kmsg.Response) {
 	p := q.p
 	var code protocol.Code
+	was := fmt.Sprint(p.epoch, p.has)
 	switch x := resp.(type) {
 	case *kmsg.ConsumerGroupHeartbeatResponse:
 		code = protocol.Code(x.ErrorCode)
@@ -237,9 +292,9 @@ func (w *rolled) answered(q *question, resp kmsg.Response) {
 		}
 		p.epoch = x.MemberEpoch
 		if x.Assignment != nil {
-			p.has = map[string][]int32{}
+			p.has = nil
 			for _, t := range x.Assignment.Topics {
-				p.has["t"] = t.Partitions
+				p.has = t.Partitions
 			}
 		}
 	case *kmsg.JoinGroupResponse:
@@ -248,20 +303,13 @@ func (w *rolled) answered(q *question, resp kmsg.Response) {
 		case protocol.MemberIdRequired:
 			p.id = x.MemberID
 		case protocol.None:
-			p.id, p.epoch, p.joined, p.leads = x.MemberID, x.Generation, true, nil
-			for _, m := range x.Members {
-				p.leads = append(p.leads, m.MemberID)
-			}
+			p.id, p.epoch, p.joined, p.leads = x.MemberID, x.Generation, true, x.Members
 		}
 	case *kmsg.SyncGroupResponse:
 		code = protocol.Code(x.ErrorCode)
 		p.joined = code != protocol.None
-		v := kmsg.NewConsumerMemberAssignment()
-		if code == protocol.None && v.ReadFrom(x.MemberAssignment) == nil {
-			p.has = map[string][]int32{}
-			for _, t := range v.Topics {
-				p.has["t"] = append(p.has["t"], t.Partitions...)
-			}
+		if code == protocol.None {
+			p.synced(x.MemberAssignment)
 		}
 	case *kmsg.HeartbeatResponse:
 		code = protocol.Code(x.ErrorCode)
@@ -271,16 +319,59 @@ func (w *rolled) answered(q *question, resp kmsg.Response) {
 		}
 		return // heartbeats say what to do
 	}
-	switch code {
-	case protocol.UnknownMemberId, protocol.FencedMemberEpoch, protocol.GroupIdNotFound:
+	w.obey(q, code)
+	if now := fmt.Sprint(p.epoch, p.has); now != was || code != protocol.None {
+		w.say("%s: %v %v → %s; consumer group: %v", p.name, protocol.Key(resp.Key()), code.String(), now, w.c.consumersOf("g") != nil)
+	}
+	for _, o := range w.all {
+		if o != p && w.now.Mono < min(o.until, p.until) && slices.ContainsFunc(o.has, p.reads) {
+			w.fail("two readers: %s has %v, %s has %v", p.name, p.has, o.name, o.has)
+		}
+	}
+}
+
+func (p *reader) reads(partition int32) bool { return slices.Contains(p.has, partition) }
+
+// synced takes an assignment. Who has given something up joins again.
+func (p *reader) synced(assignment []byte) {
+	var v kmsg.ConsumerMemberAssignment
+	_ = v.ReadFrom(assignment) // an empty one has nothing
+	had := p.has
+	p.has = nil
+	for _, t := range v.Topics {
+		p.has = append(p.has, t.Partitions...)
+	}
+	if len(slices.DeleteFunc(had, p.reads)) > 0 {
+		p.epoch = 0
+	}
+}
+
+// obey takes the code of an answer as Java's consumer does.
+func (w *rolled) obey(q *question, code protocol.Code) {
+	switch p := q.p; code {
+	case protocol.None:
+		if !p.joined {
+			p.until = q.sent.Add(readerSession)
+		}
+	case protocol.UnknownMemberId, protocol.FencedMemberEpoch, protocol.GroupIdNotFound, protocol.IllegalGeneration:
 		p.epoch, p.has = 0, nil
-		if p.classic {
+		if p.classic && code != protocol.IllegalGeneration {
 			p.id = ""
 		}
-	case protocol.RebalanceInProgress, protocol.IllegalGeneration, protocol.NotCoordinator:
+	case protocol.RebalanceInProgress, protocol.NotCoordinator:
 		if p.classic {
-			p.epoch, p.has = 0, nil // eager: it gives back all
+			p.epoch = 0
 		}
+		if p.classic && !w.cooperative {
+			p.has = nil
+		}
+	case protocol.MemberIdRequired:
+	case protocol.UnreleasedInstanceId: // until the session of its last life ends
+		if s := w.c.consumersOf("g"); s != nil && s.group.Member(p.id) != nil {
+			w.fail("its own instance is taken: %s", p.name)
+		}
+	default:
+		w.fail("%v ends %s", code, p.name)
 	}
 }
 
@@ -291,6 +382,8 @@ func (w *rolled) store(n int, code protocol.Code) {
 		w.onWay = w.onWay[1:]
 		if code == protocol.None {
 			w.log = append(w.log, copyOf(a.Records)...)
+		} else {
+			w.say("a batch fails")
 		}
 		w.c.Appended(w.now, a.Ticket, code, &w.out)
 		w.take()
@@ -298,6 +391,7 @@ func (w *rolled) store(n int, code protocol.Code) {
 }
 
 func (w *rolled) kill() {
+	w.say("the broker is killed")
 	for _, a := range w.onWay[:w.r.IntN(len(w.onWay)+1)] {
 		w.log = append(w.log, copyOf(a.Records)...)
 	}
@@ -367,18 +461,18 @@ func all(c *Coordinator) []byte {
 }
 
 // complete asserts that everything has come to its end.
-func (w *rolled) complete(seed uint64) {
+func (w *rolled) complete() {
 	if len(w.asked) > 0 {
-		w.t.Errorf("seed %d: %d requests were never answered", seed, len(w.asked))
+		w.fail("never answered: %d requests", len(w.asked))
 	}
 	var read []int32
 	for _, p := range w.all {
-		read = append(read, p.has["t"]...)
+		read = append(read, p.has...)
 	}
 	slices.Sort(read)
 	if !slices.Equal(read, []int32{0, 1, 2, 3}) {
 		w.run("members")
 		w.run("describe")
-		w.t.Errorf("seed %d: %v are read\n%s", seed, read, strings.Join(w.lines, "\n"))
+		w.fail("not all is read: %v", read)
 	}
 }

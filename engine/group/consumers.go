@@ -22,7 +22,6 @@ type consumers struct {
 	fresh   bool   // its first batch is not durable
 	was     *group // until then: what it was before, and is again if that batch is not stored
 	becomes []byte // GroupMetadataValue of the classic group that it is once the batch is stored
-	moved   bool   // its members are to join that one anew
 }
 
 // presence is the time that a member has left.

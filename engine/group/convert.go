@@ -76,7 +76,7 @@ func (g *group) upgrade(t *consumer.Turn) (why string) {
 		}
 		heard = append(heard, consumer.Heard{ID: m.id, Info: info, Assignment: m.assignment})
 	}
-	return t.Convert(g.generation, *chosen, heard)
+	return t.Convert(g.generation, *chosen, g.state == Stable, heard)
 }
 
 // downgrade makes the turn under way the last one: only members of the classic protocol are left. The
@@ -93,7 +93,10 @@ func (s *consumers) downgrade(epoch int32) {
 	}
 	v := kmsg.GroupMetadataValue{
 		Version: groupValueVersion, ProtocolType: consumerType, Generation: epoch,
-		Protocol: &chosen, Leader: &members[0].ID, CurrentStateTimestamp: c.now.Wall,
+		Protocol: &chosen, CurrentStateTimestamp: c.now.Wall,
+	}
+	if s.group.Epoch() == epoch && s.group.State() == consumer.Stable { // a static member came back, and nothing else
+		v.Leader = &members[0].ID
 	}
 	for _, m := range members {
 		r := kmsg.NewGroupMetadataValueMember()
@@ -103,15 +106,13 @@ func (s *consumers) downgrade(epoch int32) {
 		}
 		r.RebalanceTimeoutMillis, r.SessionTimeoutMillis = m.Info.RebalanceTimeout, m.Info.Classic.SessionTimeout
 		r.Subscription, _ = m.Info.Classic.Metadata(chosen)
-		if m.Target != nil {
-			r.Assignment = s.now.Bytes(m, m.Target.Assignment)
-		}
+		r.Assignment = s.now.Bytes(m, m.Holds())
 		v.Members = append(v.Members, r)
 	}
 	for _, k := range s.group.Keys() {
 		s.add(Record{Key: k.AppendTo(nil)})
 	}
-	s.becomes, s.moved = v.AppendTo(nil), s.group.Epoch() != epoch
+	s.becomes = v.AppendTo(nil)
 	s.add(Record{Key: groupKey(s.g.name), Value: s.becomes})
 }
 
@@ -146,13 +147,7 @@ func (s *consumers) decided(code protocol.Code) {
 		if v.ReadFrom(becomes) == nil {
 			n.restore(&v)
 		}
-		if s.moved {
-			n.rejoin("a consumer group became classic")
-			return
-		}
-		for m := n.first; m != nil; m = m.next {
-			n.alive(m) // a static member came back, and nothing else has changed
-		}
+		n.resume()
 	}
 }
 

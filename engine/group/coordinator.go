@@ -2,6 +2,7 @@ package group
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math/rand/v2"
 	"time"
 	"unicode/utf8"
@@ -240,6 +241,15 @@ func cut(s string, n int) string {
 		n--
 	}
 	return s[:n]
+}
+
+const uuidText = 36 // bytes
+
+// newMemberID is Kafka's form: what the client or the instance is called, and a random UUID (RFC 9562).
+func (c *Coordinator) newMemberID(prefix string) string {
+	a, b := c.random.Uint64(), c.random.Uint64()
+	return fmt.Sprintf("%s-%08x-%04x-4%03x-%04x-%012x", cut(prefix, textMax-1-uuidText),
+		a>>32, uint16(a>>16), a&0xfff, 0x8000|b&0x3fff, b>>16)
 }
 
 // newUUID is an id as Kafka's Uuid prints it, which never begins with "-".

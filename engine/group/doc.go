@@ -58,6 +58,8 @@
 //	I7  The order of effects depends on the calls only, never on a map's order.
 //	I8  Which offset holds is decided by the order of the records in the log, not by that of the markers.
 //	I9  A consumer group has one batch on its way at most; what is not stored is undone.
+//	I10 A classic group that is stored with members but no leader is in a rebalance, which a load begins anew.
+//	I11 A static member is told its id when that is durable: a coordinator that knew an older one would fence it.
 //
 // Records have Kafka's own schemas, in the versions that 4.3 writes: OffsetCommitKey 1
 // with OffsetCommitValue 4 (1 if the client gave a retention time), GroupMetadataKey 2

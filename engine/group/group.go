@@ -76,6 +76,7 @@ type member struct {
 	join       waiting
 	sync       waiting
 	isNew      bool // its first JoinGroup still waits
+	unstored   bool // it is static, and its id is in no durable record
 	owesSync   bool
 	timer      timer
 	charged    int // see group.weigh
@@ -345,7 +346,7 @@ func (g *group) allJoined() bool {
 func (g *group) check(id string, instance *string) (*member, protocol.Code) {
 	if instance != nil {
 		m := g.static[*instance]
-		if m == nil || m.id != id && succeeds(id, m.id) {
+		if m == nil {
 			return nil, protocol.UnknownMemberId
 		}
 		if m.id != id {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/engine/group/consumer"
 	"millrace/internal/clock"
 	"millrace/protocol"
 )
@@ -78,7 +79,7 @@ func (c *Coordinator) join(j *joining) {
 	j.g = g
 	appends := len(c.out.Appends)
 	switch {
-	case !g.hasRoom(req.MemberID):
+	case !g.hasRoom(req):
 		g.expel(req.MemberID)
 		c.refuseJoin(j, "", protocol.GroupMaxSizeReached)
 		g.completeIfJoined() // it may have been the last that was waited for
@@ -124,8 +125,11 @@ func (g *group) dissolve(code protocol.Code) {
 }
 
 // hasRoom says whether a member may (still) join under group.max.size.
-func (g *group) hasRoom(id string) bool {
-	m := g.members[id]
+func (g *group) hasRoom(req *kmsg.JoinGroupRequest) bool {
+	m := g.members[req.MemberID]
+	if m == nil && req.InstanceID != nil {
+		m = g.static[*req.InstanceID] // it takes its own place
+	}
 	switch g.state {
 	case PreparingRebalance:
 		// Those that wait are counted: the size could be above a limit that was
@@ -154,16 +158,16 @@ func (g *group) joinNew(j *joining) {
 	switch {
 	case req.InstanceID != nil:
 		if old := g.static[*req.InstanceID]; old != nil {
-			g.replace(j, old, c.newMemberID(*req.InstanceID, old.id))
+			g.replace(j, old, c.newMemberID(*req.InstanceID))
 			return
 		}
-		g.addAndRebalance(j, c.newMemberID(*req.InstanceID, ""))
+		g.addAndRebalance(j, c.newMemberID(*req.InstanceID))
 	case req.Version < joinNeedsID:
-		g.addAndRebalance(j, c.newMemberID(j.client.ID, ""))
+		g.addAndRebalance(j, c.newMemberID(j.client.ID))
 	case len(g.pending)*pendingCost > c.o.Memory/pendingShare:
 		c.refuseJoin(j, "", protocol.CoordinatorNotAvailable)
 	default:
-		id := c.newMemberID(j.client.ID, "")
+		id := c.newMemberID(j.client.ID)
 		m := &member{g: g, id: id, charged: pendingCost + len(id)}
 		m.timer.fire = func() { g.pendingTimeout(m) }
 		if g.pending == nil {
@@ -246,7 +250,7 @@ func (g *group) addAndRebalance(j *joining, id string) {
 	}
 	m.rebalance, m.session = timeouts(req)
 	if req.InstanceID != nil {
-		m.instance = kmsg.StringPtr(strings.Clone(*req.InstanceID))
+		m.instance, m.unstored = kmsg.StringPtr(strings.Clone(*req.InstanceID)), true
 	}
 	m.timer.fire = func() { g.sessionTimeout(m) }
 	if g.state == PreparingRebalance && g.prev == Empty {
@@ -267,8 +271,10 @@ func (g *group) updateAndRebalance(j *joining, m *member) {
 // replace gives a static member that came back without an id a new one. A process that
 // still runs under the old id is fenced by it.
 func (g *group) replace(j *joining, m *member, id string) {
-	oldLeader, oldID := g.leader, m.id
+	oldLeader, oldID, generation := g.leader, m.id, g.generation
+	owed := g.state == Stable && g.withholds(m)
 	g.rename(m, id)
+	m.unstored = true
 	g.alive(m)
 	oldProtocols, oldRebalance, oldSession := m.protocols, m.rebalance, m.session
 	g.setProtocols(m, j.req)
@@ -279,11 +285,16 @@ func (g *group) replace(j *joining, m *member, id string) {
 			g.rebalanceOrComplete("a static member changed its protocols")
 			return
 		}
+		if owed {
+			g.prepare("a static member came back between two rounds")
+			return
+		}
 		// Nothing changes but the id: no rebalance, only a record.
 		g.c.append(g.home, []Record{g.record(nil)}, func(code protocol.Code) {
-			if g.dead || g.members[id] != m {
+			if g.dead || g.members[id] != m || g.generation != generation {
 				return
 			}
+			m.unstored = false
 			if code == protocol.None {
 				g.replaced(m, oldLeader)
 				return
@@ -304,6 +315,35 @@ func (g *group) replace(j *joining, m *member, id string) {
 	default:
 		g.completeIfJoined()
 	}
+}
+
+// withholds says that a consumer named partitions as its own which the leader gave to nobody. They wait for a second
+// round, which only that process would begin (KIP-429).
+func (g *group) withholds(m *member) bool {
+	says, ok := consumer.Subscription(m.metadata(g.protocol))
+	if !ok || g.protocolType != consumerType {
+		return false
+	}
+	type place struct {
+		topic     string
+		partition int32
+	}
+	left := map[place]bool{}
+	for _, t := range says.OwnedPartitions {
+		for _, n := range t.Partitions {
+			left[place{t.Topic, n}] = true
+		}
+	}
+	for o := g.first; o != nil && len(left) > 0; o = o.next {
+		var given kmsg.ConsumerMemberAssignment
+		_ = given.ReadFrom(o.assignment) // what cannot be read gives nothing
+		for _, t := range given.Topics {
+			for _, n := range t.Partitions {
+				delete(left, place{t.Topic, n})
+			}
+		}
+	}
+	return len(left) > 0
 }
 
 // rename changes a member's id, and fences what waits under the old one.

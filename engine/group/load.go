@@ -292,13 +292,25 @@ func (g *group) restore(v *kmsg.GroupMetadataValue) {
 	switch {
 	case len(g.members) == 0:
 		g.protocol, g.leader = nil, ""
-	case g.members[g.leader] == nil:
-		g.leader = g.first.id
-		fallthrough
+	case v.Leader == nil || g.members[g.leader] == nil: // I10
+		g.leader, g.state = g.first.id, PreparingRebalance
 	default:
 		g.state = Stable
 	}
 	g.learnTopics()
+}
+
+// resume starts the timers of a group that was restored.
+func (g *group) resume() {
+	for m := g.first; m != nil; m = m.next {
+		g.alive(m)
+	}
+	switch {
+	case g.state == PreparingRebalance:
+		g.prepare("the group was stored in a rebalance")
+	case len(g.members) > g.c.o.MaxSize:
+		g.prepare("the group is larger than group.max.size")
+	}
 }
 
 // LoadDone opens the partition for requests and starts the members' timers.
@@ -313,12 +325,7 @@ func (c *Coordinator) LoadDone(now clock.Now, partitionID int32, out *Effects) {
 		}
 	}
 	for _, g := range p.list {
-		for m := g.first; m != nil; m = m.next {
-			g.alive(m)
-		}
-		if len(g.members) > c.o.MaxSize {
-			g.prepare("the group is larger than group.max.size")
-		}
+		g.resume()
 	}
 	c.arm(&p.expiry, c.o.RetentionCheck)
 }

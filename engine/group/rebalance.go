@@ -88,15 +88,46 @@ func (g *group) complete() *batch {
 			// If it fails, an older generation comes back with a restart, and times out.
 		})
 	}
+	unstored := false
 	for m := g.first; m != nil; m = m.next {
-		g.answerJoin(m, g.joined(m, m.join.version, g.leader == m.id))
+		if m.unstored {
+			unstored = true
+		} else {
+			g.answerJoin(m, g.joined(m, m.join.version, g.leader == m.id))
+		}
 		g.alive(m)
 		m.isNew = false
 		m.owesSync = true
 		g.owing++
 	}
 	g.c.arm(&g.syncTimer, g.rebalanceTimeout())
+	if unstored {
+		g.storeIDs()
+	}
 	return nil
+}
+
+// storeIDs lets the static members with new ids into the generation (I11). If another rebalance begins meanwhile, they
+// have joined that one.
+func (g *group) storeIDs() {
+	generation := g.generation
+	g.c.append(g.home, []Record{g.record(nil)}, func(code protocol.Code) {
+		if g.dead || g.state != CompletingRebalance || g.generation != generation {
+			return
+		}
+		for m := g.first; m != nil; m = m.next {
+			switch {
+			case !m.unstored:
+				continue
+			case code == protocol.None:
+				m.unstored = false
+				g.answerJoin(m, g.joined(m, m.join.version, g.leader == m.id))
+			default:
+				g.failJoin(m, "", storeError(code))
+			}
+			g.alive(m)
+		}
+	})
 }
 
 // electJoined sees to it that the leader is one that joined.

@@ -80,7 +80,7 @@ func (g *group) record(given map[string][]byte) Record {
 
 		CurrentStateTimestamp: g.since,
 	}
-	if g.leader != "" {
+	if g.leader != "" && (given != nil || g.state == Stable) { // I10
 		v.Leader = kmsg.StringPtr(g.leader)
 	}
 	for m := g.first; m != nil; m = m.next {

@@ -159,6 +159,7 @@ func (s *stage) restart() {
 		s.say("%s: lost", s.names[tok])
 	}
 	s.names, s.onWay, s.hold = map[Token]string{}, nil, false
+	s.o.Seed++
 	s.start()
 }
 
@@ -184,6 +185,11 @@ func (s *stage) join(who string, a args) {
 	for _, name := range strings.Split(a.or("protocols", "range"), ",") {
 		p := kmsg.NewJoinGroupRequestProtocol()
 		p.Name, p.Metadata = name, subscribe(a.or("topics", "t"))
+		if owns := a.number("owns", -1); owns >= 0 {
+			p.Metadata = (&kmsg.ConsumerMemberMetadata{Version: 1, Topics: []string{"t"},
+				OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "t", Partitions: []int32{int32(owns)}}},
+			}).AppendTo(nil)
+		}
 		if raw, ok := a["raw"]; ok {
 			p.Metadata = []byte(raw)
 		}

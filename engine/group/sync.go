@@ -45,6 +45,7 @@ func (c *Coordinator) sync(tok Token, req *kmsg.SyncGroupRequest) {
 		}
 	default: // Stable
 		g.settleSync(m)
+		g.alive(m)
 		resp := g.synced(m)
 		resp.Version = req.Version
 		c.reply(tok, resp)

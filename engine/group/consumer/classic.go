@@ -41,7 +41,7 @@ func (t *Turn) JoinClassic(c Client, r *kmsg.JoinGroupRequest) *kmsg.JoinGroupRe
 		return resp
 	}
 	g, id := t.g, strings.Clone(r.MemberID)
-	if g.Member(id) == nil && g.joined >= t.MaxSize {
+	if t.full(id, r.InstanceID) {
 		return refuse("", protocol.GroupMaxSizeReached)
 	}
 	if r.ProtocolType != ProtocolType || !g.supports(r.Protocols) {
@@ -191,6 +191,12 @@ func (g *Group) Behind(m *Member) bool {
 		return !mine && g.owners[place{id, n}] > 0
 	})
 	return len(busy) == 0
+}
+
+// Refresh brings the targets up to date, as each heartbeat of the consumer protocol does.
+func (t *Turn) Refresh() {
+	t.follow(false)
+	t.retarget()
 }
 
 // SyncClassic serves a SyncGroup.

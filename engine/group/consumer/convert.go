@@ -19,9 +19,10 @@ type Heard struct {
 const cooperativeSticky = "cooperative-sticky"
 
 // Convert makes the group of a classic one, whose generation becomes the epoch. It says why if it cannot: what its
-// members wrote is unreadable, or their assignor's data would be lost.
-func (t *Turn) Convert(generation int32, assignor string, members []Heard) (why string) {
-	for _, m := range members {
+// members wrote is unreadable, or their assignor's data would be lost. A rebalance that was under way goes on here.
+func (t *Turn) Convert(generation int32, assignor string, stable bool, members []Heard) (why string) {
+	claims := make([]*owned, len(members))
+	for i, m := range members {
 		subscription, _ := m.Info.Classic.Metadata(assignor)
 		metadata, readable := Subscription(subscription)
 		assigned := kmsg.NewConsumerMemberAssignment()
@@ -42,15 +43,34 @@ func (t *Turn) Convert(generation int32, assignor string, members []Heard) (why 
 		update(&m.Info.Rack, metadata.Rack)
 		t.set(record.KindMember, m.ID, own(m.Info))
 		t.set(record.KindTarget, m.ID, &record.Target{Assignment: free})
-		t.set(record.KindCurrent, m.ID, &record.Current{
-			Epoch: generation, Previous: generation, Assigned: record.Owned(nil).Become(free, generation),
-		})
+		t.grant(m.ID, free, generation)
+		claims[i] = t.ownedClassic(&metadata)
 	}
-	t.set(record.KindGroupEpoch, "", &record.GroupEpoch{Epoch: generation, Hash: t.g.hash(t.Topics)})
+	for i, m := range members { // a cooperative member reads on while it joins, whatever became of its assignment
+		if more := claims[i].Keep(t.g.unowned); len(more) > 0 {
+			t.grant(m.ID, t.had(m.ID).Union(more), generation)
+			stable = false
+		}
+	}
+	epoch := record.GroupEpoch{Epoch: generation, Hash: t.g.hash(t.Topics)}
+	if !stable {
+		epoch.Epoch++
+	}
+	t.set(record.KindGroupEpoch, "", &epoch)
 	t.set(record.KindTargetEpoch, "", &record.TargetEpoch{Epoch: generation})
 	return ""
 }
 
 func (g *Group) unowned(topic protocol.TopicID, partition int32) bool {
 	return g.owners[place{topic, partition}] == 0
+}
+
+func (t *Turn) grant(id string, partitions assign.Assignment, epoch int32) {
+	t.set(record.KindCurrent, id,
+		&record.Current{Epoch: epoch, Previous: epoch, Assigned: record.Owned(nil).Become(partitions, epoch)})
+}
+
+// Holds are the partitions that a member may be reading: those that it has yet to give back, too.
+func (m *Member) Holds() assign.Assignment {
+	return m.current().Assigned.Set().Union(m.current().Revoking.Set())
 }

@@ -148,19 +148,20 @@ func answer(a assign.Assignment) *kmsg.ConsumerGroupHeartbeatResponseAssignment 
 func (t *Turn) admit(r *kmsg.ConsumerGroupHeartbeatRequest, has *owned) protocol.Code {
 	g := t.g
 	m := g.Member(r.MemberID)
-	if m == nil && g.joined >= t.MaxSize {
+	if t.full(r.MemberID, r.InstanceID) {
 		return protocol.GroupMaxSizeReached
 	}
 	if r.InstanceID != nil {
 		old := g.static[*r.InstanceID]
 		switch {
+		case old == m: // also if it joins: the answer was lost, or it was fenced
 		case r.MemberEpoch == Join && old != nil && old.Info.Classic == nil && old.current().Epoch != LeaveStatic:
 			return protocol.UnreleasedInstanceId
 		case r.MemberEpoch == Join:
 			return protocol.None
 		case old == nil:
 			return protocol.UnknownMemberId
-		case old != m:
+		default:
 			return protocol.FencedInstanceId
 		}
 	}
@@ -182,6 +183,11 @@ func (t *Turn) admit(r *kmsg.ConsumerGroupHeartbeatRequest, has *owned) protocol
 		return protocol.FencedMemberEpoch // written by a newer version: begin anew
 	}
 	return protocol.None
+}
+
+// full says that the sender would be one too many. A static member that comes back takes its own place (KAFKA-20601).
+func (t *Turn) full(id string, instance *string) bool {
+	return t.g.joined >= t.MaxSize && t.g.Member(id) == nil && t.g.static[text(instance)] == nil
 }
 
 // within says whether all that is owned is in the set. Not known is no.
