@@ -55,10 +55,10 @@ func findCodes(t reflect.Type) *codeFields {
 }
 
 // each gives every error of v to seen; success is none.
-func (f *codeFields) each(v reflect.Value, seen func(protocol.Code)) {
+func (f *codeFields) each(v reflect.Value, seen func(*protocol.Code)) {
 	if f.own >= 0 {
-		if code := protocol.Code(v.Field(f.own).Int()); code != protocol.None {
-			seen(code)
+		if code := v.Field(f.own); code.Int() != 0 {
+			seen((*protocol.Code)(code.Addr().Interface().(*int16)))
 		}
 	}
 	for _, l := range f.lists {
@@ -85,12 +85,17 @@ func (f *codeFields) set(v reflect.Value, code protocol.Code, words *string) {
 	}
 }
 
-// errorsOf are the errors that an answer carries, each as often as it is there.
-func errorsOf(resp kmsg.Response) (codes []protocol.Code) {
+// EachError visits the errors that an answer carries, where they can be changed.
+func EachError(resp kmsg.Response, seen func(*protocol.Code)) {
 	invariant.Check(int(resp.Key()) < len(codesOf))
 	if f := codesOf[resp.Key()]; f != nil {
-		f.each(reflect.ValueOf(resp).Elem(), func(code protocol.Code) { codes = append(codes, code) })
+		f.each(reflect.ValueOf(resp).Elem(), seen)
 	}
+}
+
+// Errors are those that an answer carries, each as often as it is there.
+func Errors(resp kmsg.Response) (codes []protocol.Code) {
+	EachError(resp, func(code *protocol.Code) { codes = append(codes, *code) })
 	return codes
 }
 

@@ -18,10 +18,10 @@ func TestErrorsOfEveryAnswerAreCounted(t *testing.T) {
 			continue
 		}
 		want := fillCodes(reflect.ValueOf(resp).Elem())
-		if got := errorsOf(resp); len(got) != want || slices.Contains(got, protocol.None) {
+		if got := Errors(resp); len(got) != want || slices.Contains(got, protocol.None) {
 			t.Errorf("%s: %d errors of %d: %v", protocol.Key(key), len(got), want, got)
 		}
-		if got := errorsOf(kmsg.ResponseForKey(key)); len(got) != 0 {
+		if got := Errors(kmsg.ResponseForKey(key)); len(got) != 0 {
 			t.Errorf("%s: an empty answer has errors %v", protocol.Key(key), got)
 		}
 	}

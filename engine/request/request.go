@@ -98,7 +98,7 @@ func (rq *Request) amend(resp kmsg.Response) {
 
 func (rq *Request) send(resp kmsg.Response) {
 	rq.amend(resp)
-	rq.core.Count(rq.Key, errorsOf(resp)...)
+	rq.core.Count(rq.Key, Errors(resp)...)
 	rq.core.Net.RespondCopy(rq.to, rq.encode(rq.core.frame[:0], resp, rq.core.Net.ThrottleMillis(rq.Conn())))
 	if rq.in != nil {
 		rq.core.recycle(rq.in)
@@ -139,7 +139,7 @@ func (rq *Request) AnswerFrom(size int, build func() kmsg.Response) {
 	rq.core.Work(func() any {
 		resp := build()
 		rq.amend(resp)
-		return built{rq.encode(nil, resp, throttleMillis), errorsOf(resp)}
+		return built{rq.encode(nil, resp, throttleMillis), Errors(resp)}
 	}, func(v any) {
 		b := v.(built)
 		rq.core.Count(rq.Key, b.codes...)

@@ -114,7 +114,6 @@ type brokerRun struct {
 	sentOff map[protocol.TopicPartition]bool          // to another directory: they may move at any time
 	reached map[string]int                            // failpoints, in this life
 
-	inflated []byte // the records of the last compressed batch that a client has read
 }
 
 // dataTopic is a topic whose records are followed. It is never deleted.

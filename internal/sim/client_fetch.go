@@ -219,7 +219,7 @@ func (b *brokerRun) records(p *dataPart, at int64, r *kmsg.FetchResponseTopicPar
 			p, at, v.BaseOffset(), v.NextOffset())
 		b.check(v.NextOffset() <= r.HighWatermark, "%v: batch %d…%d beyond the high watermark %d", p,
 			v.BaseOffset(), v.NextOffset(), r.HighWatermark)
-		it := v.Records(b.plain(v))
+		it := v.Records(plainOf(v))
 		for it.Next() {
 			p.read(b, &it.Record, "fetch")
 			b.w.Tally[Consumed]++
@@ -228,17 +228,6 @@ func (b *brokerRun) records(p *dataPart, at int64, r *kmsg.FetchResponseTopicPar
 		at = v.NextOffset()
 	}
 	return at
-}
-
-// plain are the bytes of a batch's records, until the next call.
-func (b *brokerRun) plain(v batch.View) []byte {
-	if v.Codec() == batch.None {
-		return v.RecordBytes()
-	}
-	plain, err := v.Inflate(b.inflated, 1<<20)
-	b.check(err == nil, "batch %d: %v", v.BaseOffset(), err)
-	b.inflated = plain
-	return plain
 }
 
 func (c *simConsumer) listOffsets() {

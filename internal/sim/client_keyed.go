@@ -94,7 +94,7 @@ func (p *keyedPart) read(b *brokerRun, at int64, rest []byte, high int64) int64 
 		b.check(v.NextOffset() > at && v.NextOffset() <= high,
 			"%v: fetch at %d answers with %d…%d, the high watermark is %d", p, at, v.BaseOffset(),
 			v.NextOffset(), high)
-		it := v.Records(b.plain(v))
+		it := v.Records(plainOf(v))
 		for it.Next() {
 			r := &it.Record
 			want, ok := p.sent[r.Timestamp]

@@ -77,7 +77,7 @@ func (a *simAuditor) read(p *ledgerPart, at int64, r *kmsg.FetchResponseTopicPar
 			p.learn(b, v)
 		}
 		if !a.all && !hidden.hides(v) {
-			for it := v.Records(b.plain(v)); it.Next(); {
+			for it := v.Records(plainOf(v)); it.Next(); {
 				if it.Record.Offset >= at {
 					t.visible = append(t.visible, it.Record.Offset)
 				}

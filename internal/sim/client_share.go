@@ -257,7 +257,7 @@ func (m *simSharer) fetched(p *sharedPart, got *kmsg.ShareFetchResponseTopicPart
 		v, more, err := batch.Next(rest)
 		b.check(err == nil, "%v: ShareFetch of %s: %v", p, m.id, err)
 		rest = more
-		for it := v.Records(b.plain(v)); it.Next(); {
+		for it := v.Records(plainOf(v)); it.Next(); {
 			if there[it.Record.Offset] = true; p.data != nil {
 				p.data.read(b, &it.Record, "share fetch")
 			}

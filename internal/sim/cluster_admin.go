@@ -3,11 +3,11 @@ package sim
 import (
 	"cmp"
 	"fmt"
-	"reflect"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/engine/request"
 	"millrace/protocol"
 )
 
@@ -60,5 +60,5 @@ func codeOfStep(resp kmsg.Response) protocol.Code {
 	if resp == nil {
 		return protocol.RequestTimedOut
 	}
-	return cmp.Or(codesIn(reflect.ValueOf(resp))...)
+	return cmp.Or(request.Errors(resp)...)
 }

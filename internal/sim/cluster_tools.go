@@ -2,13 +2,13 @@ package sim
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/admin"
+	"millrace/engine/request"
 	"millrace/protocol"
 )
 
@@ -21,33 +21,16 @@ func (c *clusterRun) startTools() {
 	c.inquire()
 }
 
-// codesIn are the errors that an answer carries anywhere.
-func codesIn(v reflect.Value) (codes []protocol.Code) {
-	switch v.Kind() {
-	case reflect.Pointer:
-		return codesIn(v.Elem())
-	case reflect.Slice:
-		for i := range v.Len() {
-			codes = append(codes, codesIn(v.Index(i))...)
-		}
-	case reflect.Struct:
-		for field, value := range v.Fields() {
-			if field.Name == "ErrorCode" && value.Int() != 0 {
-				codes = append(codes, protocol.Code(value.Int()))
-			}
-			codes = append(codes, codesIn(value)...)
-		}
-	}
-	return codes
-}
-
 // granted says that there is an answer, without an error. Errors have to pass, or be among those named.
 func (c *clusterRun) granted(r kmsg.Response, may ...protocol.Code) bool {
-	codes := codesIn(reflect.ValueOf(r))
+	if r == nil {
+		return false
+	}
+	codes := request.Errors(r)
 	for _, code := range codes {
 		c.check(code.Retriable() || slices.Contains(may, code), "%v: %v", protocol.Key(r.Key()), code)
 	}
-	return r != nil && len(codes) == 0
+	return len(codes) == 0
 }
 
 // listOffsets holds that the end is committed and does not go back (KIP-207), and that no epoch ends before a committed

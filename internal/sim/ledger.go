@@ -133,7 +133,7 @@ func (p *ledgerPart) learn(b *brokerRun, v batch.View) {
 		e.marker = batch.MarkerOf(v)
 		b.check(e.marker != batch.NoMarker, "%v: a control batch without a marker at %d", p, e.base)
 	}
-	for it := v.Records(b.plain(v)); !v.IsControl() && it.Next(); {
+	for it := v.Records(plainOf(v)); !v.IsControl() && it.Next(); {
 		var a amount
 		_, err := fmt.Sscanf(string(it.Record.Value), "%d/%d/%d/", &a.serial, &a.number, &a.sum)
 		b.check(err == nil && a.serial < len(p.of.moves), "%v: record %q at %d", p, it.Record.Value, it.Record.Offset)
