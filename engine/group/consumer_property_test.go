@@ -189,7 +189,7 @@ func (w *rolled) next(p *reader) {
 func deal(members []kmsg.JoinGroupResponseMember) (all []kmsg.SyncGroupRequestGroupAssignment) {
 	owners := map[int32]int{}
 	for i, m := range members {
-		says, _ := consumer.Subscription(m.ProtocolMetadata)
+		says, _ := protocol.Subscription(m.ProtocolMetadata)
 		for _, n := range says.OwnedPartitions[0].Partitions {
 			owners[n] |= 1 << i
 		}
@@ -334,8 +334,7 @@ func (p *reader) reads(partition int32) bool { return slices.Contains(p.has, par
 
 // synced takes an assignment. Who has given something up joins again.
 func (p *reader) synced(assignment []byte) {
-	var v kmsg.ConsumerMemberAssignment
-	_ = v.ReadFrom(assignment) // an empty one has nothing
+	v, _ := protocol.Assignment(assignment)
 	had := p.has
 	p.has = nil
 	for _, t := range v.Topics {

@@ -10,6 +10,7 @@ import (
 	"millrace/engine/group/record"
 	"millrace/internal/admin/status"
 	"millrace/internal/clock"
+	"millrace/protocol"
 )
 
 // Explain says what a group waits for: nil if there is none, or if it is not loaded.
@@ -162,9 +163,9 @@ func (c *Coordinator) Readers(name, topic string, partition int32) (all []status
 
 // assigns says whether the assignment of a classic consumer has a partition.
 func assigns(assignment []byte, topic string, partition int32) bool {
-	var a kmsg.ConsumerMemberAssignment
+	a, _ := protocol.Assignment(assignment)
 	has := func(t kmsg.ConsumerMemberAssignmentTopic) bool {
 		return t.Topic == topic && slices.Contains(t.Partitions, partition)
 	}
-	return a.ReadFrom(assignment) == nil && slices.ContainsFunc(a.Topics, has)
+	return slices.ContainsFunc(a.Topics, has)
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/engine/group/consumer"
 	"millrace/internal/clock"
 	"millrace/protocol"
 )
@@ -320,7 +319,7 @@ func (g *group) replace(j *joining, m *member, id string) {
 // withholds says that a consumer named partitions as its own which the leader gave to nobody. They wait for a second
 // round, which only that process would begin (KIP-429).
 func (g *group) withholds(m *member) bool {
-	says, ok := consumer.Subscription(m.metadata(g.protocol))
+	says, ok := protocol.Subscription(m.metadata(g.protocol))
 	if !ok || g.protocolType != consumerType {
 		return false
 	}
@@ -335,8 +334,7 @@ func (g *group) withholds(m *member) bool {
 		}
 	}
 	for o := g.first; o != nil && len(left) > 0; o = o.next {
-		var given kmsg.ConsumerMemberAssignment
-		_ = given.ReadFrom(o.assignment) // what cannot be read gives nothing
+		given, _ := protocol.Assignment(o.assignment) // what cannot be read gives nothing
 		for _, t := range given.Topics {
 			for _, n := range t.Partitions {
 				delete(left, place{t.Topic, n})

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/protocol"
 )
 
 // Versions of the records that are written: those of Kafka 4.3.
@@ -135,7 +137,7 @@ func subscription(b []byte, topics map[string]bool) bool {
 	}
 	n := int32(binary.BigEndian.Uint32(b[2:]))
 	b = b[6:]
-	if n < 0 {
+	if n < 0 || n > protocol.MaxElements {
 		return false
 	}
 	for range n {

@@ -21,18 +21,6 @@ const ProtocolType = "consumer"
 // joinNeedsID is the first version of JoinGroup in which a member without an id is given one first.
 const joinNeedsID = 4
 
-// Subscription reads a consumer's metadata. Not ok: it is damaged.
-func Subscription(b []byte) (v kmsg.ConsumerMemberMetadata, ok bool) {
-	v = kmsg.NewConsumerMemberMetadata()
-	if len(b) < 2 || int8(b[0]) < 0 {
-		return v, false
-	}
-	if known := []byte{0, 3}; bytes.Compare(b[:2], known) > 0 { // newer ones only add fields
-		b = append(known, b[2:]...)
-	}
-	return v, v.ReadFrom(b) == nil
-}
-
 // JoinClassic serves a JoinGroup. Its code may be MEMBER_ID_REQUIRED, with an id.
 func (t *Turn) JoinClassic(c Client, r *kmsg.JoinGroupRequest) *kmsg.JoinGroupResponse {
 	resp := r.ResponseKind().(*kmsg.JoinGroupResponse)
@@ -47,7 +35,7 @@ func (t *Turn) JoinClassic(c Client, r *kmsg.JoinGroupRequest) *kmsg.JoinGroupRe
 	if r.ProtocolType != ProtocolType || !g.supports(r.Protocols) {
 		return refuse(id, protocol.InconsistentGroupProtocol)
 	}
-	metadata, ok := Subscription(r.Protocols[0].Metadata)
+	metadata, ok := protocol.Subscription(r.Protocols[0].Metadata)
 	if !ok {
 		return refuse(id, protocol.InconsistentGroupProtocol)
 	}

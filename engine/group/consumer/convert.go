@@ -1,8 +1,6 @@
 package consumer
 
 import (
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"millrace/engine/group/assign"
 	"millrace/engine/group/record"
 	"millrace/protocol"
@@ -24,9 +22,9 @@ func (t *Turn) Convert(generation int32, assignor string, stable bool, members [
 	claims := make([]*owned, len(members))
 	for i, m := range members {
 		subscription, _ := m.Info.Classic.Metadata(assignor)
-		metadata, readable := Subscription(subscription)
-		assigned := kmsg.NewConsumerMemberAssignment()
-		if !readable || len(m.Assignment) > 0 && assigned.ReadFrom(m.Assignment) != nil {
+		metadata, subscribed := protocol.Subscription(subscription)
+		assigned, readable := protocol.Assignment(m.Assignment)
+		if !subscribed || !readable {
 			return "a member's subscription or assignment cannot be read"
 		}
 		if len(assigned.UserData) > 0 && assignor != cooperativeSticky {
