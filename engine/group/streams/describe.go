@@ -33,16 +33,17 @@ func (g *Group) State() string {
 }
 
 // answer fills in what a member is told of its tasks, and where those of others are.
-func (t *Turn) answer(c Client, r *Request, resp *Response, m *Member, moved bool) {
+func (t *Turn) answer(c Client, r *Request, resp *Response, m *Member, has *record.Roles, moved bool) {
 	g := t.g
 	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = m.ID, m.current().Epoch, t.HeartbeatInterval
-	if r.MemberEpoch == Join || moved {
-		assigned := &m.current().Assigned
+	assigned, news := &m.current().Assigned, r.MemberEpoch == Join || moved
+	// Who names other tasks may have missed an answer, and would wait for it until the next rebalance.
+	if news || has != nil && !(ownsOnly(has, assigned) && ownsOnly(assigned, has)) {
 		resp.ActiveTasks, resp.StandbyTasks = ids(assigned[record.Active]), ids(assigned[record.Standby])
 		resp.WarmupTasks = ids(assigned[record.Warmup])
-		if m.Info.Endpoint != nil {
-			g.endpoints++
-		}
+	}
+	if news && m.Info.Endpoint != nil {
+		g.endpoints++
 	}
 	if resp.EndpointInformationEpoch = g.endpoints; g.endpoints != r.EndpointInformationEpoch {
 		resp.PartitionsByUserEndpoint = t.places(m)

@@ -56,7 +56,7 @@ func (t *Turn) Heartbeat(c Client, r *Request) *Response {
 	if r.ShutdownApplication && g.shutdownBy == "" {
 		g.shutdownBy = id
 	}
-	t.answer(c, r, resp, m, !m.current().Assigned.Equal(&before))
+	t.answer(c, r, resp, m, has, !m.current().Assigned.Equal(&before))
 	if isNew { // Kafka forgets what is not in records until there is a group
 		resp.EndpointInformationEpoch, g.endpoints, g.shutdownBy = 0, 0, ""
 	}

@@ -41,10 +41,10 @@ func TestRandomMembers(t *testing.T) {
 		for _, name := range []string{"words", "counts"} { // they are created anew, with as many partitions
 			s.set(name, 0)
 		}
-		for range 30 { // all obey
+		for round := range 36 { // all obey, and no later change mends what an answer that is lost now has left
 			s.sleep(ms(5000))
 			for _, p := range threads {
-				s.beat(r, p, false)
+				s.beat(r, p, round < 6 && r.IntN(4) == 0)
 			}
 			s.help()
 			s.working(threads)
