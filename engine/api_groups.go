@@ -20,15 +20,25 @@ func toGroup[R any](c *Core, rq *request.Request, name string, req R,
 	rule func(g *group.Coordinator, now clock.Now, tok group.Token, req R, out *group.Effects)) {
 	home, core := c.id, c.groups.coreOf(c, name)
 	if core == home { // spares what the way there and back allocates
-		c.groups.Ask(rq.Reply(),
+		c.groups.Ask(c.groups.confirming(c, name, instanceVerdicts, rq.Reply()),
 			func(tok group.Token, out *group.Effects) { rule(c.groups.rules, c.now, tok, req, out) })
 		return
 	}
 	c.call(core, func(on *Core) {
-		on.groups.Ask(func(resp kmsg.Response) {
-			on.call(home, func(*Core) { rq.Answer(resp) })
-		}, func(tok group.Token, out *group.Effects) { rule(on.groups.rules, on.now, tok, req, out) })
+		reply := func(resp kmsg.Response) { on.call(home, func(*Core) { rq.Answer(resp) }) }
+		on.groups.Ask(on.groups.confirming(on, name, instanceVerdicts, reply),
+			func(tok group.Token, out *group.Effects) { rule(on.groups.rules, on.now, tok, req, out) })
 	})
+}
+
+// instanceVerdicts finds the errors that end a static member (KIP-345).
+func instanceVerdicts(resp kmsg.Response, _ bool) (found []*protocol.Code) {
+	request.EachError(resp, func(code *protocol.Code) {
+		if *code == protocol.FencedInstanceId || *code == protocol.UnreleasedInstanceId {
+			found = append(found, code)
+		}
+	})
+	return found
 }
 
 func (c *Core) joinGroup(rq *request.Request, req *kmsg.JoinGroupRequest) {
