@@ -13,19 +13,26 @@ import (
 
 const subtopology = "0"
 
-// beatStreams is their heartbeat.
-func (m *simHeartbeater) beatStreams() {
+// streamsHeartbeat says nothing of tasks.
+func streamsHeartbeat(group, topic, member string, epoch int32) *kmsg.StreamsGroupHeartbeatRequest {
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	req.Group, req.MemberID, req.MemberEpoch, req.RebalanceTimeoutMillis = m.g.name, m.id, m.epoch, -1
-	if m.epoch == 0 {
-		m.standby = nil
-		req.RebalanceTimeoutMillis, req.ProcessID = 60_000, kmsg.StringPtr(m.id)
+	req.Group, req.MemberID, req.MemberEpoch, req.RebalanceTimeoutMillis = group, member, epoch, -1
+	if epoch == 0 {
+		req.RebalanceTimeoutMillis, req.ProcessID = 60_000, &member
 		req.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{
-				SubtopologyID: subtopology, SourceTopics: []string{m.g.topic.name},
-				StateChangelogTopics: []kmsg.TopicInfo{{Topic: m.g.name + "-changelog"}},
+				SubtopologyID: subtopology, SourceTopics: []string{topic},
+				StateChangelogTopics: []kmsg.TopicInfo{{Topic: group + "-changelog"}},
 			}},
 		}
+	}
+	return req
+}
+
+func (m *simHeartbeater) beatStreams() {
+	req := streamsHeartbeat(m.g.name, m.g.topic.name, m.id, m.epoch)
+	if m.epoch == 0 {
+		m.standby = nil
 	}
 	if m.tells() {
 		req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = tasksOf(m.mine), tasksOf(m.standby), tasksOf(nil)
@@ -34,9 +41,9 @@ func (m *simHeartbeater) beatStreams() {
 	m.link.ask(req, func(r kmsg.Response) {
 		resp := r.(*kmsg.StreamsGroupHeartbeatResponse)
 		a := beatAnswer{code: protocol.Code(resp.ErrorCode), epoch: resp.MemberEpoch, sent: sent,
-			told: req.ActiveTasks != nil, assigns: resp.ActiveTasks != nil, parts: m.partsOf(resp.ActiveTasks)}
+			told: req.ActiveTasks != nil, assigns: resp.ActiveTasks != nil, parts: partitionsOf(resp.ActiveTasks)}
 		if a.code == protocol.None && a.assigns {
-			m.standby = m.partsOf(resp.StandbyTasks)
+			m.standby = partitionsOf(resp.StandbyTasks)
 			for _, p := range m.standby {
 				m.b.check(!slices.Contains(a.parts, p), "%s has task %d, and its standby", m.id, p)
 				m.b.w.Tally[Standbys]++
@@ -53,9 +60,11 @@ func tasksOf(parts []int32) []kmsg.TaskIDs {
 	return []kmsg.TaskIDs{{SubtopologyID: subtopology, Partitions: parts}}
 }
 
-func (m *simHeartbeater) partsOf(tasks []kmsg.TaskIDs) (parts []int32) {
+func partitionsOf(tasks []kmsg.TaskIDs) (parts []int32) {
 	for _, t := range tasks {
-		m.b.check(t.SubtopologyID == subtopology, "%s is given tasks of subtopology %q", m.id, t.SubtopologyID)
+		if t.SubtopologyID != subtopology {
+			panic(broken("a member is given tasks of subtopology " + t.SubtopologyID))
+		}
 		parts = append(parts, t.Partitions...)
 	}
 	return parts

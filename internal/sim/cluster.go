@@ -38,7 +38,7 @@ type clusterRun struct {
 	cut   map[[2]protocol.NodeID]int // from, to: so many faults hold back what is sent; 0 is the quorum
 	pipes []*pipe
 
-	harsh      bool // in every second run: faults that insist, broken links, compressed batches, tools
+	harsh      bool // in every second run: faults that insist, broken links, throttles, more kinds of clients
 	durability segment.Durability
 	little     *rand.Rand // nil: brokers have memory enough
 	also       []string   // log directories beside the first
@@ -48,8 +48,8 @@ type clusterRun struct {
 	ending     bool // clients begin nothing new
 	busy       int  // clients that have not ended
 	txns       []*clusterTxn
-	holders    map[int32]holder // of the partitions of "data"; nil: no group consumes them
-	classic    *classicGroup    // may be nil
+	groups     []*clusterGroup
+	classic    *classicGroup // may be nil
 }
 
 // node is a machine.
@@ -287,8 +287,8 @@ func (c *clusterRun) finish() {
 	c.check(c.runFor(healPatience, func() bool { return c.allActive() && c.unsettled(false) == "" }),
 		"under load, after the faults: %s", c.unsettled(false))
 	c.drainShares()
-	if c.holders != nil {
-		c.awaitHolders()
+	for _, g := range c.groups {
+		g.await()
 	}
 	if c.classic != nil {
 		c.classic.await()

@@ -24,7 +24,7 @@ func (c *clusterRun) administer() {
 		k.longer = clusterSession
 		n, req := anyOf(c, c.nodes), stepInLife(fmt.Sprint("passing-", topic), step)
 		k.ask(n, req, func(r kmsg.Response) {
-			switch code := codeOfStep(r); code {
+			switch code := firstError(r); code {
 			case protocol.None:
 				c.w.Tally[Administered]++
 				step++
@@ -56,7 +56,7 @@ func stepInLife(topic string, step int) kmsg.Request {
 	return &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{topic}}
 }
 
-func codeOfStep(resp kmsg.Response) protocol.Code {
+func firstError(resp kmsg.Response) protocol.Code {
 	if resp == nil {
 		return protocol.RequestTimedOut
 	}

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -63,8 +62,7 @@ func (g *classicGroup) goesOn(m *classicMember, api protocol.Key, code int16) bo
 	case code == protocol.UnknownMemberId:
 		m.id, m.generation = "", 0
 	case code == protocol.FencedInstanceId:
-		g.run.check(g.abandoned || slices.ContainsFunc(g.run.nodes, func(n *node) bool { return n.w.Tally[Jumps] > 0 }),
-			"%v: the only instance is fenced", api)
+		g.run.check(g.abandoned, "%v: the only instance is fenced", api)
 		m.id, m.generation = "", 0
 	default:
 		g.run.check(loading(code), "%v: %v", api, code)

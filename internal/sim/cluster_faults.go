@@ -12,23 +12,28 @@ import (
 // faultMost is how long a fault lasts at most: some sessions.
 const faultMost = 1200 * time.Millisecond
 
+// untilHealing does something now, and again after each pause.
+func (c *clusterRun) untilHealing(pause func() time.Duration, do func()) {
+	if !c.healing {
+		c.w.After(c.upTo(pause()), func() { c.untilHealing(pause, do) })
+		do()
+	}
+}
+
+func always(d time.Duration) func() time.Duration { return func() time.Duration { return d } }
+
 // fault lets one thing go wrong, or be done by an operator, and then the next.
 func (c *clusterRun) fault() {
-	if c.healing {
-		return
-	}
-	c.w.After(c.upTo(anyOf(c, []time.Duration{20, 300, 600})*time.Millisecond), c.fault)
-	c.strike(anyOf(c, c.nodes), anyOf(c, c.parts), c.rng.IntN(faultKinds))
+	c.untilHealing(func() time.Duration { return anyOf(c, []time.Duration{20, 300, 600}) * time.Millisecond },
+		func() { c.strike(anyOf(c, c.nodes), anyOf(c, c.parts), c.rng.IntN(faultKinds)) })
 }
 
 // insist has one kind of fault happen often beside the others, to one partition as a rule. An even mix hardly ever
 // lets two rare moments meet (Groce et al., Swarm Testing, 2012).
 func (c *clusterRun) insist(kind, part int, pause time.Duration) {
-	if c.healing {
-		return
-	}
-	c.w.After(c.upTo(pause), func() { c.insist(kind, part, pause) })
-	c.strike(anyOf(c, c.nodes), anyOf(c, []*modelPart{c.parts[part], c.parts[part], anyOf(c, c.parts)}), kind)
+	c.untilHealing(always(pause), func() {
+		c.strike(anyOf(c, c.nodes), anyOf(c, []*modelPart{c.parts[part], c.parts[part], anyOf(c, c.parts)}), kind)
+	})
 }
 
 // faultKinds are the cases of strike. From operatorKinds on most leave brokers running, and may come thick and fast.
@@ -40,7 +45,8 @@ func (c *clusterRun) startFaults() {
 		return
 	}
 	c.w.After(100*time.Millisecond, func() {
-		c.sever(anyOf(c, []time.Duration{20, 200, 2000}) * time.Millisecond)
+		c.untilHealing(always(anyOf(c, []time.Duration{20, 200, 2000})*time.Millisecond), c.sever)
+		c.untilHealing(always(2*faultMost), c.throttle)
 		part := c.rng.IntN(len(c.parts))
 		c.insist(c.rng.IntN(faultKinds), part, faultMost/2)
 		c.insist(operatorKinds+c.rng.IntN(faultKinds-operatorKinds), part, faultMost/time.Duration(3+c.rng.IntN(20)))
@@ -93,12 +99,26 @@ func (c *clusterRun) strike(n *node, p *modelPart, kind int) {
 	}
 }
 
-// sever breaks connections between brokers, one at a time.
-func (c *clusterRun) sever(pause time.Duration) {
-	if c.healing {
-		return
+// throttle slows replicas of a topic that are not in sync (KIP-73).
+func (c *clusterRun) throttle() {
+	prefix := anyOf(c, []string{"leader", "follower"}) + ".replication.throttled."
+	set := func(of raftmeta.Resource, edit raftmeta.ConfigEdit) {
+		c.list.agree(raftmeta.SetConfigs{
+			Resources: []raftmeta.ResourceEdits{{Resource: of, Edits: []raftmeta.ConfigEdit{edit}}}})
 	}
-	c.w.After(c.upTo(pause), func() { c.sever(pause) })
+	brokers := raftmeta.Resource{Type: raftmeta.ResourceBroker}
+	set(raftmeta.Resource{Type: raftmeta.ResourceTopic, Name: anyOf(c, c.parts).topic},
+		raftmeta.ConfigEdit{Name: prefix + "replicas", Value: "*"})
+	set(brokers, raftmeta.ConfigEdit{Name: prefix + "rate", Value: anyOf(c, []string{"1", "5000", "200000"})})
+	lifted := raftmeta.ConfigEdit{Name: prefix + "rate", Value: "100000000"}
+	if c.w.Chance(0.7) {
+		lifted.Op = raftmeta.OpDelete
+	}
+	c.w.After(c.upTo(faultMost), func() { set(brokers, lifted) })
+}
+
+// sever breaks a connection between brokers.
+func (c *clusterRun) sever() {
 	if len(c.pipes) > 0 {
 		anyOf(c, c.pipes).out.Close()
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,80 +10,145 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/admin"
+	"millrace/engine/group/consumer"
 	"millrace/protocol"
 )
 
-// clusterMember is in a group of the consumer protocol (KIP-848) whose coordinator goes from broker to broker.
-type clusterMember struct {
-	id    string
-	epoch int32 // 0: it has to join; −1: it leaves
-	mine  []int32
+// clusterGroup is a consumer group (KIP-848) or a streams group (KIP-1071) whose coordinator goes from broker to
+// broker. No partition has two holders.
+type clusterGroup struct {
+	run     *clusterRun
+	name    string
+	holders map[int32]holder // of the partitions of "data"
 }
 
-// consume starts three. No partition has two holders.
-func (c *clusterRun) consume() {
-	c.holders = map[int32]holder{}
-	for range 3 {
+type clusterMember struct {
+	*clusterGroup
+	id            string
+	instance      *string // of a static one
+	epoch         int32   // 0: it has to join; below: it leaves
+	mine, standby []int32
+}
+
+// consume starts a group of three.
+func (c *clusterRun) consume(name string) {
+	g := &clusterGroup{run: c, name: name, holders: map[int32]holder{}}
+	c.groups = append(c.groups, g)
+	for i := range 3 {
 		var m clusterMember
+		static := c.harsh && name == consumerGroup && i > 0
 		c.repeat(30*time.Millisecond, func(k *clusterClient, done func()) {
 			switch n := c.rng.IntN(100); {
-			case m.id == "" || m.epoch < 0 || n == 0 && !c.healing:
-				m = clusterMember{id: fmt.Sprintf("member-%x", c.rng.Uint64())}
-			case n < 4 && m.epoch > 0 && !c.healing:
-				m.hold(c, -1, nil)
+			case m.id == "" || m.epoch < 0 || n == 0 && !c.healing && !static:
+				m = clusterMember{clusterGroup: g, id: fmt.Sprintf("member-%x", c.rng.Uint64()), instance: m.instance}
+				if static && m.instance == nil {
+					m.instance = new(m.id)
+				}
+			case m.epoch == 0 || c.healing:
+			case static && n < 10:
+				m.hold(consumer.LeaveStatic, nil)
+			case n < 4:
+				m.hold(consumer.Leave, nil)
 			}
-			m.beat(k, done)
+			m.beat(k, c.leader(c.part(admin.OffsetsTopic)), done)
 		})
 	}
 }
 
-// hold gives up all other partitions.
-func (m *clusterMember) hold(c *clusterRun, epoch int32, parts []int32) {
-	m.epoch, m.mine = epoch, parts
-	maps.DeleteFunc(c.holders, func(p int32, h holder) bool { return h.id == m.id && !slices.Contains(parts, p) })
+// restartStatic restarts the only member of a group whenever there is a replaced coordinator. It leaves at the new one,
+// and first comes back to the old one, which knows nothing of that.
+func (c *clusterRun) restartStatic() {
+	var m clusterMember
+	c.repeat(20*time.Millisecond, func(k *clusterClient, done func()) {
+		p := c.part(admin.OffsetsTopic)
+		n, old, id := c.leader(p), c.replaced(p), fmt.Sprintf("alone-%x", c.rng.Uint64())
+		switch {
+		case m.id == "":
+			g := &clusterGroup{run: c, name: id, holders: map[int32]holder{}}
+			m = clusterMember{clusterGroup: g, id: id, instance: &id}
+		case m.epoch < 0:
+			n, m.id, m.epoch = cmp.Or(old, n), id, 0
+		case m.epoch > 0 && old != nil && old != n && c.w.Chance(0.5):
+			m.hold(consumer.LeaveStatic, nil)
+		}
+		m.beat(k, n, done)
+	})
 }
 
-// beat says everything, and so is told the assignment.
-func (m *clusterMember) beat(k *clusterClient, done func()) {
-	c := k.run
-	req := &kmsg.ConsumerGroupHeartbeatRequest{Version: 1, Group: consumerGroup, MemberID: m.id, MemberEpoch: m.epoch,
-		RebalanceTimeoutMillis: 60_000, SubscribedTopicNames: []string{"data"},
-		Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
-	if len(m.mine) > 0 {
-		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: c.part("data").tp.Topic, Partitions: m.mine}}
+// hold gives up all other partitions.
+func (m *clusterMember) hold(epoch int32, parts []int32) {
+	m.epoch, m.mine, m.standby = epoch, parts, nil
+	maps.DeleteFunc(m.holders, func(p int32, h holder) bool { return h.id == m.id && !slices.Contains(parts, p) })
+}
+
+// heartbeat says all that it may.
+func (m *clusterMember) heartbeat() kmsg.Request {
+	if m.name == streamsGroup {
+		req := streamsHeartbeat(m.name, "data", m.id, m.epoch)
+		req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = tasksOf(m.mine), tasksOf(m.standby), tasksOf(nil)
+		return req
 	}
-	p := c.part(admin.OffsetsTopic)
-	n, until := c.leader(p), c.w.now.Mono.Add(heartbeatSession)
-	current := c.term(n, p)
+	req := &kmsg.ConsumerGroupHeartbeatRequest{Version: 1, Group: m.name, MemberID: m.id, MemberEpoch: m.epoch,
+		InstanceID: m.instance, RebalanceTimeoutMillis: 60_000, SubscribedTopicNames: []string{"data"},
+		Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
+	if id := m.run.part("data").tp.Topic; len(m.mine) > 0 {
+		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: id, Partitions: m.mine}}
+	}
+	return req
+}
+
+func (m *clusterMember) beat(k *clusterClient, n *node, done func()) {
+	c, req := k.run, m.heartbeat()
+	current, until := c.term(n, c.part(admin.OffsetsTopic)), c.w.now.Mono.Add(heartbeatSession)
 	k.ask(n, req, func(r kmsg.Response) {
 		defer done()
-		got, _ := r.(*kmsg.ConsumerGroupHeartbeatResponse)
+		if c.harsh && m.epoch > 0 && !c.healing && c.w.Chance(0.2) {
+			return // the answer is lost
+		}
+		code := firstError(r)
+		expelled := r != nil && code != protocol.None && c.expelled(req, code)
 		switch {
-		case m.epoch < 0:
-		case got == nil && m.epoch == 0:
-			*m = clusterMember{} // it may yet arrive, and say that the member has nothing
-		case got == nil || !current():
-		case got.ErrorCode == 0:
-			m.assigned(c, got, holder{m.id, until})
-		case c.expelled(req, protocol.Code(got.ErrorCode)):
-			m.hold(c, 0, nil)
+		case m.epoch < 0 && code == protocol.None:
+		case m.epoch < 0 || r == nil && m.epoch == 0:
+			*m = clusterMember{} // a join may yet arrive, and say that it has nothing; its instance may stay taken
+		case r == nil || !current():
+		case code == protocol.None:
+			m.assigned(r, holder{m.id, until})
+		case expelled:
+			m.hold(0, nil)
 		}
 	})
 }
 
-func (m *clusterMember) assigned(c *clusterRun, got *kmsg.ConsumerGroupHeartbeatResponse, as holder) {
-	c.check(got.MemberEpoch >= m.epoch, "%s: its epoch goes from %d to %d", m.id, m.epoch, got.MemberEpoch)
-	var parts []int32
+// told is what an answer leaves the member with.
+func (m *clusterMember) told(r kmsg.Response) (epoch int32, parts, standby []int32) {
+	if got, is := r.(*kmsg.StreamsGroupHeartbeatResponse); is {
+		if got.ActiveTasks == nil {
+			return got.MemberEpoch, m.mine, m.standby
+		}
+		return got.MemberEpoch, partitionsOf(got.ActiveTasks), partitionsOf(got.StandbyTasks)
+	}
+	got := r.(*kmsg.ConsumerGroupHeartbeatResponse)
 	for _, t := range got.Assignment.Topics {
 		parts = append(parts, t.Partitions...)
 	}
-	m.hold(c, got.MemberEpoch, parts)
+	return got.MemberEpoch, parts, nil
+}
+
+func (m *clusterMember) assigned(r kmsg.Response, as holder) {
+	c := m.run
+	epoch, parts, standby := m.told(r)
+	c.check(epoch >= m.epoch, "%s: its epoch goes from %d to %d", m.id, m.epoch, epoch)
+	m.hold(epoch, parts)
+	if m.standby = standby; len(standby) > 0 {
+		c.w.Tally[Standbys]++
+	}
 	for _, p := range parts {
-		if h := c.holders[p]; h.id != m.id {
-			c.check(c.w.now.Mono >= h.until, "partition %d is assigned to %s, %s has it", p, m.id, h.id)
+		if h := m.holders[p]; h.id != m.id {
+			c.check(c.w.now.Mono >= h.until, "%s: partition %d is assigned to %s, %s has it", m.name, p, m.id, h.id)
 			c.w.Tally[Handed]++
 		}
-		c.holders[p] = as
+		m.holders[p] = as
 	}
 }
 
@@ -95,11 +161,12 @@ func (c *clusterRun) expelled(req kmsg.Request, code protocol.Code) bool {
 	return false
 }
 
-// awaitHolders waits until every partition has a holder who has been heard of since.
-func (c *clusterRun) awaitHolders() {
+// await waits until every partition has a holder who has been heard of since.
+func (g *clusterGroup) await() {
+	c := g.run
 	since := c.w.now.Mono.Add(heartbeatSession)
 	for _, p := range c.partsOf("data") {
-		c.check(c.runFor(healPatience, func() bool { return c.holders[p.tp.Partition].until >= since }),
-			"%v is assigned to nobody", p)
+		c.check(c.runFor(healPatience, func() bool { return g.holders[p.tp.Partition].until >= since }),
+			"%s: %v is assigned to nobody", g.name, p)
 	}
 }

@@ -48,7 +48,7 @@ func (c *clusterRun) startClients() {
 		c.share()
 	}
 	if c.w.Chance(0.5) {
-		c.consume()
+		c.consume(consumerGroup)
 	}
 	if c.w.Chance(0.3) {
 		c.administer()
@@ -58,6 +58,8 @@ func (c *clusterRun) startClients() {
 	}
 	if c.harsh {
 		c.startTools()
+		c.restartStatic()
+		c.consume(streamsGroup)
 	}
 }
 

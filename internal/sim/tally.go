@@ -235,7 +235,7 @@ var Scenarios = []Scenario{
 			Acked, Consumed, Commits, Trims, Transactions, Truncated, PowerLosses, Kills, CleanStops, Hiccups, Jumps,
 			Elected, Eligible, Unclean, Reassigned, Undecided, Leaderless, Partitioned, Paused, Emptied, Squeezed,
 			Populated, Drops, Fenced, Handed, Shared, Redelivered, Settled, Greedy, Rotten, JournalErrors,
-			Administered, Assigned,
+			Administered, Assigned, Standbys,
 		},
 	},
 	{
