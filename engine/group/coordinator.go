@@ -207,10 +207,15 @@ func storeError(code protocol.Code) protocol.Code {
 		return protocol.CoordinatorNotAvailable
 	case protocol.NotLeaderOrFollower, protocol.KafkaStorageError:
 		return protocol.NotCoordinator
-	case protocol.MessageTooLarge, protocol.RecordListTooLarge, protocol.InvalidFetchSize:
+	}
+	if tooLarge(code) {
 		return protocol.UnknownServerError
 	}
 	return code
+}
+
+func tooLarge(code protocol.Code) bool {
+	return code == protocol.MessageTooLarge || code == protocol.RecordListTooLarge || code == protocol.InvalidFetchSize
 }
 
 // Expire runs the timers that are due: sessions, rebalances, offset retention.

@@ -108,7 +108,8 @@ func (g *group) complete() *batch {
 }
 
 // storeIDs lets the static members with new ids into the generation (I11). If another rebalance begins meanwhile, they
-// have joined that one.
+// have joined that one. A record that is too large keeps nobody out: the one with the new assignments may fit, and if
+// not, SyncGroup says so, as in Kafka.
 func (g *group) storeIDs() {
 	generation := g.generation
 	g.c.append(g.home, []Record{g.record(nil)}, func(code protocol.Code) {
@@ -119,7 +120,7 @@ func (g *group) storeIDs() {
 			switch {
 			case !m.unstored:
 				continue
-			case code == protocol.None:
+			case code == protocol.None || tooLarge(code):
 				m.unstored = false
 				g.answerJoin(m, g.joined(m, m.join.version, g.leader == m.id))
 			default:
