@@ -1,19 +1,35 @@
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Properties;
 import java.util.TreeSet;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.consumer.SubscriptionPattern;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
 /** A member of a group, as runner/members.go tells it. */
 public class Member {
     static volatile boolean stop;
     static boolean refused; // the last commit
+    static final Map<TopicPartition, OffsetAndMetadata> uncommitted = new HashMap<>();
+
+    /** Names the offsets: by itself the client leaves out a partition whose new leader it has yet to ask (KIP-320). */
+    static void commit(KafkaConsumer<?, ?> c) {
+        refused = false;
+        var sent = Map.copyOf(uncommitted);
+        c.commitAsync(sent, (offsets, e) -> {
+            System.err.println("commit of " + sent + ": " + (e == null ? "done" : e));
+            if (e == null) sent.forEach(uncommitted::remove);
+            else refused = true;
+        });
+    }
 
     public static void main(String[] args) throws Exception {
         boolean server = System.getenv("PROTOCOL").equals("consumer");
@@ -51,13 +67,9 @@ public class Member {
             while (!stop) {
                 var polled = c.poll(Duration.ofMillis(100));
                 polled.forEach(r -> System.out.println("READ " + new String(r.value(), StandardCharsets.UTF_8)));
-                if (!polled.isEmpty() || refused) {
-                    refused = false;
-                    c.commitAsync((offsets, e) -> {
-                        if (e != null) System.err.println("commit: " + e);
-                        refused |= e != null;
-                    });
-                }
+                uncommitted.putAll(polled.nextOffsets());
+                uncommitted.keySet().retainAll(c.assignment());
+                if (!polled.isEmpty() || refused) commit(c);
                 String has = c.assignment().stream().map(Object::toString)
                         .collect(Collectors.toCollection(TreeSet::new)).stream().collect(Collectors.joining(" "));
                 if (!has.equals(had)) System.out.println(("HAS " + has).trim());
