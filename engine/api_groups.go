@@ -20,15 +20,23 @@ func toGroup[R any](c *Core, rq *request.Request, name string, req R,
 	rule func(g *group.Coordinator, now clock.Now, tok group.Token, req R, out *group.Effects)) {
 	home, core := c.id, c.groups.coreOf(c, name)
 	if core == home { // spares what the way there and back allocates
-		c.groups.Ask(c.groups.confirming(c, name, instanceVerdicts, rq.Reply()),
+		c.groups.Ask(c.groupReply(rq, name, rq.Reply()),
 			func(tok group.Token, out *group.Effects) { rule(c.groups.rules, c.now, tok, req, out) })
 		return
 	}
 	c.call(core, func(on *Core) {
 		reply := func(resp kmsg.Response) { on.call(home, func(*Core) { rq.Answer(resp) }) }
-		on.groups.Ask(on.groups.confirming(on, name, instanceVerdicts, reply),
+		on.groups.Ask(on.groupReply(rq, name, reply),
 			func(tok group.Token, out *group.Effects) { rule(on.groups.rules, on.now, tok, req, out) })
 	})
+}
+
+// groupReply has the errors that end a static member confirmed. Commits of others, the most frequent, cannot get any.
+func (c *Core) groupReply(rq *request.Request, name string, reply func(kmsg.Response)) func(kmsg.Response) {
+	if commit, ok := rq.Message.(*kmsg.OffsetCommitRequest); ok && commit.InstanceID == nil {
+		return reply
+	}
+	return c.groups.confirming(c, name, instanceVerdicts, reply)
 }
 
 // instanceVerdicts finds the errors that end a static member (KIP-345).

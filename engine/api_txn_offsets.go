@@ -29,8 +29,7 @@ func (c *Core) txnOffsetCommit(rq *request.Request, req *kmsg.TxnOffsetCommitReq
 					reply(refuseOffsets(req, txn.OffsetsCode(rq.Version, code)))
 					return
 				}
-				reply = on.groups.confirming(on, req.Group, instanceVerdicts, reply)
-				on.groups.Ask(reply, func(tok group.Token, out *group.Effects) {
+				on.groups.Ask(on.groupReply(rq, req.Group, reply), func(tok group.Token, out *group.Effects) {
 					on.groups.rules.CommitInTxn(on.now, tok, t, req, out)
 				})
 			})

@@ -123,12 +123,17 @@ func (g *group) dissolve(code protocol.Code) {
 	g.home.remove(g)
 }
 
+// joiner is the member that a JoinGroup is of, or whose place it takes; nil: it is of a new one.
+func (g *group) joiner(req *kmsg.JoinGroupRequest) *member {
+	if m := g.members[req.MemberID]; m != nil || req.InstanceID == nil {
+		return m
+	}
+	return g.static[*req.InstanceID]
+}
+
 // hasRoom says whether a member may (still) join under group.max.size.
 func (g *group) hasRoom(req *kmsg.JoinGroupRequest) bool {
-	m := g.members[req.MemberID]
-	if m == nil && req.InstanceID != nil {
-		m = g.static[*req.InstanceID] // it takes its own place
-	}
+	m := g.joiner(req)
 	switch g.state {
 	case PreparingRebalance:
 		// Those that wait are counted: the size could be above a limit that was
@@ -319,13 +324,12 @@ func (g *group) replace(j *joining, m *member, id string) {
 // withholds says that a consumer named partitions as its own which the leader gave to nobody. They wait for a second
 // round, which only that process would begin (KIP-429).
 func (g *group) withholds(m *member) bool {
-	says, ok := protocol.Subscription(m.metadata(g.protocol))
-	if !ok || g.protocolType != consumerType {
+	if g.protocolType != consumerType {
 		return false
 	}
-	type place struct {
-		topic     string
-		partition int32
+	says, ok := protocol.Subscription(m.metadata(g.protocol))
+	if !ok {
+		return false
 	}
 	left := map[place]bool{}
 	for _, t := range says.OwnedPartitions {
@@ -333,13 +337,17 @@ func (g *group) withholds(m *member) bool {
 			left[place{t.Topic, n}] = true
 		}
 	}
-	for o := g.first; o != nil && len(left) > 0; o = o.next {
+	subtract := func(o *member) {
 		given, _ := protocol.Assignment(o.assignment) // what cannot be read gives nothing
 		for _, t := range given.Topics {
 			for _, n := range t.Partitions {
 				delete(left, place{t.Topic, n})
 			}
 		}
+	}
+	subtract(m) // as a rule it has kept them
+	for o := g.first; o != nil && len(left) > 0; o = o.next {
+		subtract(o)
 	}
 	return len(left) > 0
 }

@@ -79,11 +79,7 @@ func (c *Coordinator) spareJoin(g *group, req *kmsg.JoinGroupRequest) bool {
 	if g == nil {
 		return c.spare(n+groupCost, true)
 	}
-	m := g.members[req.MemberID]
-	if m == nil && req.InstanceID != nil {
-		m = g.static[*req.InstanceID]
-	}
-	if m != nil {
+	if m := g.joiner(req); m != nil {
 		n -= m.charged
 	}
 	return c.spare(n, false)

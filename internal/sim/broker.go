@@ -113,7 +113,6 @@ type brokerRun struct {
 	movedAt map[protocol.TopicPartition]clock.Instant // when a partition's last move ended; Never: it has not
 	sentOff map[protocol.TopicPartition]bool          // to another directory: they may move at any time
 	reached map[string]int                            // failpoints, in this life
-
 }
 
 // dataTopic is a topic whose records are followed. It is never deleted.
