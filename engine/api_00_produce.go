@@ -5,6 +5,7 @@ import (
 
 	"millrace/engine/authz"
 	"millrace/engine/conn"
+	"millrace/internal/bulk"
 	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/protocol/batch"
@@ -174,6 +175,8 @@ func (c *Core) appendPart(s *produceSub, p *producePart) segment.Admission {
 		p.code = c.topics.absent(p.tp)
 		return segment.Admitted
 	}
+	bulk.Prefetch(part)
+	c.shard.Expect(part.Log)
 	if p.code = c.mayAppend(part, s.task.acks); p.code != protocol.None {
 		c.stats.FailedProduce++
 		c.refused(part, p.records, p.code)

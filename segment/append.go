@@ -38,6 +38,9 @@ func (s *Shard) AppendReplica(l *Log, v batch.View, gap bool, now int64) Seq {
 func (s *Shard) append(l *Log, v batch.View, in *arena.Buf, now int64) Seq {
 	invariant.Check(l.host == s && !l.dropped && !s.frozen(l))
 	g := l.roomFor(v, now)
+	if s.uncached() {
+		l.prefetchEnds(g)
+	}
 	e := journal.Entry{
 		Kind: journal.Append, TP: l.TP, Epoch: v.LeaderEpoch(), Offset: v.BaseOffset(),
 		Gap: v.BaseOffset() > l.marks.End, Segment: g.base, Pos: uint32(g.size), Version: uint16(l.version),

@@ -215,6 +215,8 @@ func (w *checkpointer) newPart() []byte {
 // checkpointLog wants a log's whole blocks written and notes its state as of now.
 func (s *Shard) checkpointLog(l *Log) {
 	w := &s.checkpoint
+	l.prefetch()
+	l.tail.prefetch()
 	w.staged = s.j.Staged()
 	w.take(l, w.staged)
 	w.buf = manifest.AppendRecord(w.buf, &w.rec)

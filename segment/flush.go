@@ -259,6 +259,7 @@ func (s *Shard) flushDone(w *segWrite, res int32) {
 		}
 	}
 	s.files.unpin(g)
+	s.mem.trimKept(s.now.Mono)
 	clear(w.chunks)
 	clear(w.vec)
 	w.chunks, w.vec = w.chunks[:0], w.vec[:0]
@@ -304,7 +305,6 @@ func (s *Shard) pieceDone(c *chunk, res int32, paced bool) {
 		s.keepWritten(l)
 	}
 	s.advanceFlushed(l)
-	s.mem.trimKept(s.now.Mono)
 }
 
 // markDirty notes that the next checkpoint has to sync a segment, or to cut it to size.

@@ -96,6 +96,8 @@ func (s *Shard) flushBatches() {
 
 // batchLog puts what is ready of a log into a batch.
 func (s *Shard) batchLog(l *Log, b *flushBatch) {
+	l.prefetch()
+	l.tail.prefetch()
 	live := l.tail.live()
 	for i := max(chunkOf(live, l.flushedAbs), 0); i < len(live); i++ {
 		c := live[i]
@@ -127,11 +129,13 @@ func (s *Shard) settleWork(l *Log, b *flushBatch) {
 		if w.pinned {
 			s.files.pin(g)
 		}
-		w.prepares = !w.pinned || g.alloc < w.need
+		if w.prepares = !w.pinned || g.alloc < w.need; !w.prepares {
+			continue
+		}
 		w.dir, w.id, w.base = g.log.dir(), g.log.TP.Topic, g.base
 		w.create, w.alloc = !g.onDisk, g.alloc
 		w.wish = g.wish(w.need, checkpointsAhead*(w.need-w.pieces[0].off))
-		g.preparing = w.prepares
+		g.preparing = true
 	}
 }
 
@@ -208,6 +212,7 @@ func (s *Shard) batchDone(b *flushBatch) {
 	for i := range b.work {
 		w := &b.work[i]
 		g := w.seg
+		g.log.prefetchBufs()
 		for k := range w.pieces {
 			s.pieceDone(w.pieces[k].chunk, w.pieces[k].res, true)
 		}
@@ -222,6 +227,7 @@ func (s *Shard) batchDone(b *flushBatch) {
 		clear(w.pieces)
 		*w = segWork{pieces: w.pieces[:0]}
 	}
+	s.mem.trimKept(s.now.Mono)
 	b.work, b.bytes = b.work[:0], 0
 	f.spare.Put(b)
 }

@@ -35,7 +35,9 @@ type memory struct {
 // take is a chunk without memory.
 func (m *memory) take() *chunk {
 	m.exist++
-	return m.spare.Get()
+	c := m.spare.Get()
+	m.prefetchSpare()
+	return c
 }
 
 const (
@@ -218,7 +220,15 @@ func (m *memory) trimKept(now clock.Instant) {
 	worth := min(max(m.reuse.Worth(now), least), m.reuse.Most)
 	grown := int64(min(now.Sub(m.grown), time.Second)) * keptGrowth / int64(time.Second)
 	m.room, m.grown = min(worth, max(m.room+grown, keptAlways)), now
-	for m.bytes > m.room && m.evictChunk() {
+	var last *Log
+	for c := m.kept.First(); c != nil && m.bytes > m.room; c = m.kept.First() {
+		if c.log != last {
+			last = c.log
+			m.prefetchEviction(c)
+		}
+		if !m.giveUp(c) {
+			return
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"math"
 	"unsafe"
 
+	"millrace/internal/bulk"
 	"millrace/internal/invariant"
 
 	"golang.org/x/sys/unix"
@@ -101,6 +102,13 @@ func (p *Pool) Release(b *Buf) {
 	}
 	b.Mem = nil
 	b.next, p.spare = p.spare, b
+}
+
+// PrefetchRelease asks the processor for the book-keeping of a Buf that will soon be released.
+func (p *Pool) PrefetchRelease(b *Buf) {
+	if b.order != borrowed && b.order != ownMapping {
+		bulk.Prefetch(&p.pages[b.page])
+	}
 }
 
 // Borrow lets memory that is not the pool's be held like its own, and does not count it. done is called when
@@ -274,6 +282,7 @@ func (p *Pool) header() *Buf {
 		return &Buf{pool: p}
 	}
 	p.spare, b.next = b.next, nil
+	bulk.Prefetch(p.spare)
 	return b
 }
 

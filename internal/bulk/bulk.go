@@ -1,6 +1,9 @@
 package bulk
 
-import "hash/crc32"
+import (
+	"hash/crc32"
+	"unsafe"
+)
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -21,3 +24,17 @@ func Copy(dst, src []byte) int {
 // Expect says that about n bytes will soon be copied to the begin of dst, so that the processor has that memory by
 // then. What a device has read last takes as long to get as what no cache has. It changes nothing.
 func Expect(dst []byte, n int) { expect(dst[:min(n, len(dst))]) }
+
+// Prefetch asks for an object that will soon be changed, without waiting for it. p may be nil.
+func Prefetch[T any](p *T) {
+	if p != nil {
+		ask(unsafe.Pointer(p), unsafe.Sizeof(*p))
+	}
+}
+
+// PrefetchEnd is Prefetch for the last element of a slice and the room for the next.
+func PrefetchEnd[T any](s []T) {
+	if s = s[max(len(s)-1, 0):min(len(s)+1, cap(s))]; len(s) > 0 {
+		ask(unsafe.Pointer(&s[0]), uintptr(len(s))*unsafe.Sizeof(s[0]))
+	}
+}

@@ -63,6 +63,12 @@ func expect(dst []byte) {
 	}
 }
 
+func ask(p unsafe.Pointer, n uintptr) {
+	if cpu.X86.HasAVX2 {
+		prefetch((*byte)(p), int(n+uintptr(p)%line))
+	}
+}
+
 // extendedFeatures is ECX of CPUID's leaf 7.
 func extendedFeatures() uint32
 

@@ -80,6 +80,24 @@ func TestFaults(t *testing.T) {
 	CRC(0, mem)
 }
 
+// Prefetches are given what may be absent, empty or full, and must not read it.
+func TestPrefetchesTouchNothing(t *testing.T) {
+	mem, err := unix.Mmap(-1, 0, 4096, unix.PROT_NONE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Munmap(mem)
+	if n := testing.AllocsPerRun(1, func() {
+		Prefetch[int](nil)
+		Prefetch((*[4096]byte)(mem))
+		for _, s := range [][]byte{nil, mem[:0], mem[:1], mem, mem[4096:]} {
+			PrefetchEnd(s)
+		}
+	}); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
 // Benchmark goes round in memory that caches hold, and in more.
 func Benchmark(b *testing.B) {
 	all, src := noise(256<<20), noise(512<<10)

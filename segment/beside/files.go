@@ -1,6 +1,7 @@
 package beside
 
 import (
+	"millrace/internal/bulk"
 	"millrace/protocol/batch"
 	"millrace/segment/checksum"
 	"millrace/segment/index"
@@ -94,6 +95,14 @@ func (f *Files) Describe(r *manifest.Segment) {
 func (f *Files) Append(v batch.View, pos, interval int64) {
 	f.enter(v, pos, interval)
 	f.sum(v, pos)
+}
+
+// Prefetch asks the processor for the ends of the indexes, if the next Append makes entries.
+func (f *Files) Prefetch(interval int64) {
+	if f.since > interval {
+		bulk.PrefetchEnd(f.offsets.Bytes())
+		bulk.PrefetchEnd(f.times.Bytes())
+	}
 }
 
 // enter is Kafka's rule (LogSegment.append): an entry for the first batch that comes after more

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"sort"
 
+	"millrace/internal/bulk"
 	"millrace/internal/invariant"
 )
 
@@ -156,3 +157,6 @@ func (c *Cache) Decode(b []byte) error {
 	c.entries = entries
 	return nil
 }
+
+// Prefetch asks the processor for what Latest reads.
+func (c *Cache) Prefetch() { bulk.PrefetchEnd(c.entries) }
