@@ -81,6 +81,7 @@ func (c *campaign) members(ctx context.Context) {
 		{"static members come back to what they had", m.static},
 		{"one after the other goes back to the classic protocol", m.roll("classic", "range")},
 		{"what was committed is all there is", m.committed},
+		{"static members of an eager group take the consumer protocol", m.roll("consumer", "range")},
 		{"a regex finds topics that come later", m.regex},
 	} {
 		if c.judge("members", s.name, func() error { return s.do(ctx) }) != nil {
