@@ -108,7 +108,7 @@ func (s *Shard) batchLog(l *Log, b *flushBatch) {
 		w := b.last(c.seg)
 		if w == nil {
 			if c.seg.preparing {
-				return // queued again when the file is there
+				break // queued again when the file is there
 			}
 			w = b.add(c.seg)
 		}

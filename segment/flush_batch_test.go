@@ -79,3 +79,33 @@ func (r *rig) compare(want [][]byte, ends []int64) {
 		}
 	}
 }
+
+// While the end of a segment is on its way, flushLog may have the file of the next one made. If that end has to go
+// again, and by then in a batch, the batch takes the one segment and leaves the other.
+func TestBatchBeforeFileInTheMaking(t *testing.T) {
+	r, cfg := newRig(t, 0), DefaultConfig()
+	cfg.SegmentBytes = 8 << 10
+	r.topic(1, manyLogs, cfg)
+	r.open()
+	r.settle()
+	s, want, ends := r.shards[0], make([][]byte, manyLogs), make([]int64, manyLogs)
+	for p := range int32(manyLogs) {
+		l := r.log(protocol.TopicPartition{Topic: topicID(1), Partition: p})
+		for fill := range uint64(3) {
+			v := makeBatch(t, 1, 5000, r.now.Wall, fill)
+			if s.Admit(len(v)) != Admitted {
+				t.Fatal("not admitted")
+			}
+			s.AppendLeader(l, v, 1, r.now.Wall)
+			want[p], ends[p] = append(want[p], v...), l.Marks().End
+		}
+		s.prepare(l.segs[1], cfg.SegmentBytes, false)
+	}
+	if r.turn(); s.fl.running == 0 {
+		t.Fatal("no batch")
+	}
+	r.stop()
+	r.open()
+	r.compare(want, ends)
+	r.close()
+}
