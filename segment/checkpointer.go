@@ -216,7 +216,7 @@ func (w *checkpointer) newPart() []byte {
 func (s *Shard) checkpointLog(l *Log) {
 	w := &s.checkpoint
 	l.prefetch()
-	l.tail.prefetch()
+	prefetchAll(l.tail.newest())
 	w.staged = s.j.Staged()
 	w.take(l, w.staged)
 	w.buf = manifest.AppendRecord(w.buf, &w.rec)

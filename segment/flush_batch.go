@@ -97,7 +97,7 @@ func (s *Shard) flushBatches() {
 // batchLog puts what is ready of a log into a batch.
 func (s *Shard) batchLog(l *Log, b *flushBatch) {
 	l.prefetch()
-	l.tail.prefetch()
+	prefetchAll(l.tail.newest())
 	live := l.tail.live()
 	for i := max(chunkOf(live, l.flushedAbs), 0); i < len(live); i++ {
 		c := live[i]
@@ -212,7 +212,7 @@ func (s *Shard) batchDone(b *flushBatch) {
 	for i := range b.work {
 		w := &b.work[i]
 		g := w.seg
-		g.log.prefetchBufs()
+		prefetchBufs(g.log.tail.newest())
 		for k := range w.pieces {
 			s.pieceDone(w.pieces[k].chunk, w.pieces[k].res, true)
 		}

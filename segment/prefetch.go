@@ -39,30 +39,32 @@ func (l *Log) prefetchEnds(g *seg) {
 	g.side.Prefetch(l.cfg.IndexInterval)
 }
 
-// prefetch asks for the oldest chunks, and returns them.
-func (t *tail) prefetch() []*chunk {
-	live := t.live()
-	live = live[:min(len(live), prefetchChunks)]
-	for _, c := range live {
+// prefetchAll asks for chunks.
+func prefetchAll(chunks []*chunk) {
+	for _, c := range chunks {
 		bulk.Prefetch(c)
 	}
-	return live
 }
 
-// prefetchBufs asks for what the oldest chunks of a log are kept or freed with.
-func (l *Log) prefetchBufs() []*chunk {
-	oldest := l.tail.prefetch()
-	for _, c := range oldest {
+// newest are the chunks that a batch writes, whatever is kept for readers before them.
+func (t *tail) newest() []*chunk { return t.chunks[max(t.head, len(t.chunks)-prefetchChunks):] }
+
+// prefetchBufs asks for what chunks are kept or freed with.
+func prefetchBufs(chunks []*chunk) {
+	prefetchAll(chunks)
+	for _, c := range chunks {
 		bulk.Prefetch(c.buf)
 	}
-	return oldest
 }
 
 // prefetchEviction asks for what it takes to give up a chunk and those of its log that follow.
 func (m *memory) prefetchEviction(c *chunk) {
 	bulk.Prefetch(&c.log.tail)
 	bulk.Prefetch(&c.seg.side)
-	for _, c := range c.log.prefetchBufs() {
+	live := c.log.tail.live()
+	oldest := live[:min(len(live), prefetchChunks)]
+	prefetchBufs(oldest)
+	for _, c := range oldest {
 		m.pool.PrefetchRelease(c.buf)
 	}
 }
