@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/internal/bulk"
 	"millrace/internal/clock"
 	"millrace/internal/sched"
 	"millrace/netio"
@@ -48,6 +49,7 @@ func (d *driver) run(clk clock.Clock) {
 		c.Gather(&in)
 		in.Now = began
 		c.Step(&in, &out)
+		bulk.Fence() // only from here on does anybody learn of what the turn has copied
 		d.submit(&out, buf)
 		c.Perform(&out)
 		if c.ended() {

@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"millrace/internal/arena"
+	"millrace/internal/bulk"
 	"millrace/internal/mutant"
 	"millrace/internal/vfs"
 	"millrace/protocol/batch"
@@ -33,6 +34,7 @@ func (r *replayer) run(all []journal.Chain) error {
 	in := journal.Replay{FS: r.fs, Directory: r.s.o.Directory, Wants: r.wants, Apply: r.apply}
 	defer in.Close()
 	defer r.takeSlabs()
+	defer bulk.Fence()
 	for _, c := range all {
 		for i := range c.Commits {
 			if int(c.Commits[i].Cores) == r.s.cores && c.Journal.Core() != r.s.core {
@@ -221,6 +223,7 @@ func (r *replayer) makeRoom(n int) error {
 
 // settle performs what the flusher wants, blocking.
 func (s *Shard) settle() error {
+	bulk.Fence()
 	var out Effects
 	for {
 		out.Reset()

@@ -13,13 +13,17 @@ func CRC(sum uint32, b []byte) uint32 {
 	return crc32.Update(sum, castagnoli, b[done:])
 }
 
-// Copy is copy to memory that was not used of late, and that does not overlap the source.
+// Copy is copy to memory that was not used of late, and that does not overlap the source. The caller sees the
+// bytes at once, other threads and devices after its next Fence.
 func Copy(dst, src []byte) int {
 	n := min(len(dst), len(src))
 	done := copyBlocks(dst[:n], src[:n])
 	copy(dst[done:], src[done:])
 	return n
 }
+
+// Fence completes the caller's copies. It waits for memory, so one should serve many.
+func Fence() { fence() }
 
 // Expect says that about n bytes will soon be copied to the begin of dst, so that the processor has that memory by
 // then. What a device has read last takes as long to get as what no cache has. It changes nothing.

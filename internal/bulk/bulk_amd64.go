@@ -52,14 +52,15 @@ func copyBlocks(dst, src []byte) int {
 	}
 	head := copy(dst[:-uintptr(unsafe.Pointer(&dst[0]))%line], src)
 	n := (len(dst) - head) &^ (block - 1)
+	expect(dst[head+n:])
 	stream(&dst[head], &src[head], n)
 	return head + n
 }
 
 // expect is for what copyBlocks leaves to ordinary stores.
 func expect(dst []byte) {
-	if cpu.X86.HasAVX2 && len(dst) > 0 && len(dst) < copyLeast {
-		prefetch(&dst[0], len(dst))
+	if len(dst) > 0 && len(dst) < copyLeast {
+		ask(unsafe.Pointer(&dst[0]), uintptr(len(dst)))
 	}
 }
 
@@ -86,6 +87,10 @@ func foldNarrow(state uint32, p *byte, n int, factors *[2]uint64) uint32
 //
 //go:noescape
 func stream(dst, src *byte, n int)
+
+// fence orders the stores of stream before later ones. So does any locked instruction, as in package sync (Intel SDM,
+// volume 3, "Methods of Caching Available").
+func fence()
 
 // prefetch asks for the cache lines of n bytes, to write to them.
 //

@@ -121,10 +121,12 @@ next:
 	ADDQ     $128, DI
 	SUBQ     $128, CX
 	JNZ      next
-
-	// Such stores are in no order with later ones, which tell the kernel of them.
-	SFENCE
 	VZEROUPPER
+	RET
+
+// func fence()
+TEXT ·fence(SB), NOSPLIT, $0-0
+	SFENCE
 	RET
 
 // func prefetch(p *byte, n int)
