@@ -35,16 +35,21 @@ func (r *replayer) run(all []journal.Chain) error {
 	defer in.Close()
 	defer r.takeSlabs()
 	defer bulk.Fence()
-	for _, c := range all {
-		for i := range c.Commits {
-			if int(c.Commits[i].Cores) == r.s.cores && c.Journal.Core() != r.s.core {
+	for _, chain := range all {
+		for i := range chain.Commits {
+			c := &chain.Commits[i]
+			oneReader := int(c.Cores) == r.s.cores
+			if oneReader && chain.Journal.Core() != r.s.core {
 				continue // none of its entries is ours
 			}
 			r.prepareMemory()
-			if err := in.Commit(&c.Commits[i]); err != nil {
+			if err := in.Commit(c); err != nil {
 				return err
 			}
-			r.progress.Add(c.Commits[i].Size())
+			r.progress.Add(c.Size())
+			if oneReader && (i+1 == len(chain.Commits) || chain.Commits[i+1].File != c.File) {
+				r.fs.Uncache(c.File.Name) // tails take its pages: new ones may be dear
+			}
 		}
 		in.End()
 	}

@@ -51,6 +51,9 @@ func (m *Mem) Pages(name string, _ int64, still bool) Pages {
 	return &memPages{m: m, name: name, still: still}
 }
 
+// Uncache has nothing to free: plain reads are not cached here, and a kernel keeps the pages that are mapped.
+func (m *Mem) Uncache(string) {}
+
 // HasPages is part of FS.
 func (m *Mem) HasPages(name string) bool {
 	m.mu.Lock()

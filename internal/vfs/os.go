@@ -95,6 +95,14 @@ func (osFS) List(dir string) ([]string, error) {
 	return names, err
 }
 
+// Uncache is advice: a failure is of no consequence.
+func (osFS) Uncache(name string) {
+	if fd, err := unix.Open(name, unix.O_RDONLY|unix.O_CLOEXEC, 0); err == nil {
+		_ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED)
+		_ = unix.Close(fd)
+	}
+}
+
 // Stat describes a file or a directory.
 func (osFS) Stat(name string) (fs.FileInfo, error) { return os.Stat(name) }
 

@@ -142,6 +142,8 @@ type FS interface {
 	Pages(name string, size int64, still bool) Pages
 	// HasPages says whether any of a file, by whatever name, were filled in this process and are not closed.
 	HasPages(name string) bool
+	// Uncache asks the kernel to free what the page cache has of a file. No byte of it changes.
+	Uncache(name string)
 }
 
 // Pages are a file's bytes in memory that is the kernel's: it may take them back at any moment, and

@@ -144,6 +144,11 @@ type Chain struct {
 	Commits []Commit
 }
 
+// Needed says that no checkpoint covers the commit. base and replay are as for Chains.
+func (c *Commit) Needed(base uint64, replay map[ID]uint64) bool {
+	return c.Journal.OpenEpoch() >= base && (c.Sequence >= replay[c.Journal] || mutant.StaleLap)
+}
+
 // Chains orders the commits that are still needed. replay says from which sequence
 // on, by journal; journals of boots before base are not needed at all. notes are
 // for the report.
@@ -151,8 +156,7 @@ func Chains(files []*File, base uint64, replay map[ID]uint64) (all []Chain, note
 	var refs []Commit
 	for _, f := range files {
 		for _, c := range f.Commits {
-			if c.Journal.OpenEpoch() >= base &&
-				(c.Sequence >= replay[c.Journal] || mutant.StaleLap) {
+			if c.Needed(base, replay) {
 				refs = append(refs, c)
 			}
 		}

@@ -42,6 +42,9 @@ func (d *Directory) ReadJournals() error {
 		if err != nil {
 			return err
 		}
+		if !slices.ContainsFunc(f.Commits, func(c journal.Commit) bool { return c.Needed(d.Base, d.replay) }) {
+			d.o.FS.Uncache(f.Name) // the next file takes its pages: new ones may be dear
+		}
 		f.Number = d.Journals[i].Number
 		d.Journals[i] = f
 		return nil
