@@ -51,7 +51,7 @@ type abortSearch struct {
 
 // abortsRead is what the job answers that reads a .txnindex.
 type abortsRead struct {
-	found index.Aborts
+	found beside.Aborts
 	rule  string // why it was made anew, ""
 	err   error
 }
@@ -60,9 +60,9 @@ type abortsRead struct {
 func (rd *reader) searchAborts(a *abortSearch) {
 	for ; a.seg != nil; a.seg = a.log.after(a.seg) {
 		g, over, ok := a.seg, false, false
-		var loaded *beside.Tables
-		if x := rd.segs[g]; x != nil {
-			loaded = x.loaded
+		var loaded *beside.Aborts
+		if x := rd.segs[g]; x != nil && x.loaded != nil {
+			loaded = &x.loaded.Aborts
 		}
 		if a.result.Aborted, over, ok = g.side.Aborted(loaded, a.from, a.to, a.result.Aborted); over {
 			break
@@ -101,10 +101,14 @@ func (rd *reader) abortsFound(a *abortSearch, res abortsRead) {
 			Result{ID: a.result.ID, Code: protocol.KafkaStorageError, Offset: -1, Time: -1, Epoch: -1})
 		return
 	}
-	over := false
-	if a.result.Aborted, over = g.side.AbortedIn(&res.found, a.from, a.to, a.result.Aborted); over {
+	if x := rd.segs[g]; x != nil && x.loaded != nil { // for the next reading
+		x.loaded.Aborts = res.found
+		rd.tables.count(x)
+	}
+	over, ok := false, false
+	if a.result.Aborted, over, ok = g.side.Aborted(&res.found, a.from, a.to, a.result.Aborted); over {
 		a.seg = nil
-	} else {
+	} else if ok { // else the file has grown meanwhile
 		a.seg = a.log.after(g)
 	}
 	rd.searchAborts(a)

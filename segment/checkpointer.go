@@ -347,7 +347,8 @@ func (s *Shard) checkpointed(t *checkpointTask, v any) {
 		}
 	}
 	for i := range w.beside {
-		w.beside[i].seg.side.Written(&w.beside[i].Write)
+		b := &w.beside[i]
+		s.rd.filed(b.seg, b.seg.side.Written(&b.Write))
 	}
 	s.missing = 0
 	all := w.ended(lapEnd{w.number, w.replay})

@@ -4,6 +4,7 @@ import (
 	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/segment/beside"
+	"millrace/segment/checksum"
 	"millrace/segment/manifest"
 	"millrace/segment/partdir"
 )
@@ -22,7 +23,8 @@ func (rd *reader) loaded(g *seg, res *beside.Loaded) {
 		return
 	}
 	t := res.Tables
-	rd.keepIndex(g, &t)
+	t.Extend(g.log.sumID(g.base), rd.tables.late[g])
+	rd.tables.keep(rd.of(g), &t, rd.now)
 }
 
 // mendTimes has a damaged .timeindex built anew.
@@ -37,7 +39,7 @@ func (rd *reader) mendTimes(g *seg, rule string) {
 	rd.log.Warn("a file is damaged or lost: it is built anew from the log once it is sealed",
 		"err", manifest.Corrupt(g.path(partdir.Times), 0, rule))
 	if now && !g.loading {
-		rd.dropIndex(g)
+		rd.tables.drop(rd.of(g))
 		rd.loadIndex(g)
 	}
 }
@@ -56,6 +58,7 @@ func (rd *reader) indexLoaded(g *seg, res beside.Loaded) {
 	if !g.discarded() {
 		rd.loaded(g, &res)
 	}
+	delete(rd.tables.late, g)
 	code := protocol.None
 	if res.Err != nil && !vfs.NoSpace(res.Err) {
 		code = protocol.KafkaStorageError
@@ -63,27 +66,13 @@ func (rd *reader) indexLoaded(g *seg, res beside.Loaded) {
 	rd.wake(g, nil, code)
 }
 
-func (rd *reader) keepIndex(g *seg, x *beside.Tables) {
-	rd.dropIndex(g)
-	rd.of(g).loaded = x
-	rd.cached = append(rd.cached, g)
-	rd.cachedBytes += x.Bytes()
-	for rd.cachedBytes > indexCache && len(rd.cached) > 1 {
-		rd.dropIndex(rd.cached[0])
+// filed takes pieces of which only .sums knows from now on. Tables without them would leave their batches unchecked.
+func (rd *reader) filed(g *seg, pieces []checksum.Piece) {
+	if g.loading {
+		rd.tables.late[g] = append(rd.tables.late[g], pieces...)
 	}
-}
-
-func (rd *reader) dropIndex(g *seg) {
-	x := rd.segs[g]
-	if x == nil || x.loaded == nil {
-		return
-	}
-	rd.cachedBytes -= x.loaded.Bytes()
-	x.loaded = nil
-	for i, c := range rd.cached {
-		if c == g {
-			rd.cached = append(rd.cached[:i], rd.cached[i+1:]...)
-			return
-		}
+	if x := rd.segs[g]; x != nil && x.loaded != nil {
+		x.loaded.Extend(g.log.sumID(g.base), pieces)
+		rd.tables.count(x)
 	}
 }

@@ -274,7 +274,7 @@ func (s *Shard) init(o *Options, core, cores int, epoch uint64, pool *arena.Pool
 	s.rd = reader{
 		work: &s.work, files: &s.files, pool: pool, reuse: &s.mem.reuse, fs: o.FS, owners: &s.shared.owners, log: s.log,
 		open: s.openToRead, window: o.PageWindow, cache: readcache.New(pool, s.mem.evict),
-		budget: readcache.Budget{Rate: o.ColdRate / int64(cores)},
+		tables: newTableCache(pool.Budget()), budget: readcache.Budget{Rate: o.ColdRate / int64(cores)},
 	}
 	s.logs = map[protocol.TopicPartition]*Log{}
 	s.files = openFiles{work: &s.work, most: max(o.OpenFiles/cores, 8)}

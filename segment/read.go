@@ -11,7 +11,6 @@ import (
 	"millrace/internal/queue"
 	"millrace/internal/vfs"
 	"millrace/protocol"
-	"millrace/segment/beside"
 	"millrace/segment/manifest"
 	"millrace/segment/partdir"
 	"millrace/segment/readcache"
@@ -44,8 +43,7 @@ type reader struct {
 	scanner       batchScan
 	hints         [256]hint
 	segs          map[*seg]*segReads
-	cached        []*seg // with an index in memory, oldest first
-	cachedBytes   int64
+	tables        tableCache
 
 	cache  readcache.Cache
 	budget readcache.Budget
@@ -68,7 +66,7 @@ type readStats struct {
 
 // segReads is what readers have of a segment, and who waits for more.
 type segReads struct {
-	loaded  *beside.Tables
+	segTables
 	cold    readcache.File // what was read back of the .log
 	pages   *filePages     // of the .log, when some were wanted
 	mapped  list.Elem[segReads]
@@ -126,8 +124,6 @@ const (
 	// readSlack is added to a read that begins at an index entry: the batch may
 	// begin up to so much later.
 	readSlack = 8 << 10
-	// indexCache bounds the index files kept in memory.
-	indexCache = 16 << 20
 	// retryMemory is how soon a read asks again for memory.
 	retryMemory = time.Millisecond
 	// needyTries of those who want memory are refused it in a turn: the others would hardly fare better.
@@ -187,6 +183,7 @@ func (rd *reader) turn(now clock.Instant, w readcache.Writers, out *Effects) {
 	rd.cache.Turn(now)
 	rd.budget.Turn(now, w)
 	rd.runReads()
+	rd.tables.trim(now)
 	if rd.fills.Len() > 0 && rd.budget.MayRead(now) {
 		rd.sendReads(out)
 	}
@@ -266,7 +263,7 @@ func (rd *reader) advance(r *reading) (how outcome) {
 	if r.seg == nil || r.seg.gone {
 		r.seg, r.pos = l.segmentOf(r.from), -1
 	}
-	if g := r.seg; rd.of(g).loaded == nil && g.side.Needed(g.finished()) {
+	if g := r.seg; !rd.tables.use(rd.of(g), rd.now) && g.side.Needed(g.finished()) {
 		rd.awaitIndex(r)
 		return readWaits
 	}

@@ -142,7 +142,7 @@ func (rd *reader) forget(g *seg) {
 	if x == nil {
 		return
 	}
-	rd.dropIndex(g)
+	rd.tables.drop(x)
 	delete(rd.segs, g)
 	for _, r := range x.waiting {
 		rd.queue.Push(r)

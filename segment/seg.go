@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"slices"
+
 	"millrace/internal/list"
 	"millrace/internal/vfs"
 	"millrace/segment/beside"
@@ -147,7 +149,19 @@ func (g *seg) extent() beside.Log {
 	}
 }
 
-func (g *seg) sideReader() beside.Reader { return g.side.Reader(g.log.dir(), g.extent()) }
+// sideReader is for a job that begins now. A checkpoint files the aborted transactions of a last block, too, which it
+// does not write.
+func (g *seg) sideReader() beside.Reader {
+	log, t := g.extent(), &g.log.tail
+	if g.written < g.size && g.side.HasAborts() {
+		for _, c := range t.live() {
+			if at := g.written - c.pos; c.seg == g && at >= 0 && at < int64(c.n) {
+				log.Rest = slices.Clone(c.mem[at:min(at+block, int64(c.n))])
+			}
+		}
+	}
+	return g.side.Reader(g.log.dir(), log)
+}
 
 // discarded says that its files are deleted, or about to be: what a job finds of them then is no damage.
 func (g *seg) discarded() bool { return g.gone || g.log.dropped }

@@ -110,13 +110,18 @@ func (x *shortening) clearStale() error {
 func (x *shortening) cutSegment(k int, to int64) (*seg, error) {
 	g, pending := x.log.segFrom(&x.rec.Segments[k]), []byte(nil)
 	g.phase = phaseActive
+	log := g.extent()
 	if k == len(x.rec.Segments)-1 {
-		pending = x.rec.Pending
+		pending, log.Rest = x.rec.Pending, x.rec.Tail
+		log.Written -= int64(len(log.Rest))
 	}
-	again := g.side.Cut(x.files, x.log.dir(), g.extent(), to, pending, g.onDisk)
+	again, err := g.side.Cut(x.files, x.log.dir(), log, to, pending, g.onDisk)
+	if err != nil {
+		return nil, err
+	}
 	end := to // also when compaction left nothing right below
 	g.size = 0
-	err := x.walk(k, again.From, func(v batch.View, pos int64) error {
+	err = x.walk(k, again.From, func(v batch.View, pos int64) error {
 		if v.NextOffset() > to {
 			end = min(to, v.BaseOffset())
 			return errThere
@@ -201,19 +206,18 @@ func (x *shortening) walk(k int, from int64, each func(v batch.View, pos int64) 
 // segmentBytes are those of a segment's file, and behind them the part of a block that the
 // record has.
 type segmentBytes struct {
-	name   string
-	file   vfs.File // nil: there is none yet
-	border int64
-	part   []byte
+	name string
+	file vfs.File // nil: there is none yet
+	walk.Joined
 }
 
 func (x *shortening) open(k int) (*segmentBytes, error) {
 	g := x.log.segFrom(&x.rec.Segments[k])
-	f := &segmentBytes{name: partdir.File(x.log.dir(), g.base, partdir.Log), border: g.size}
+	f := &segmentBytes{name: partdir.File(x.log.dir(), g.base, partdir.Log), Joined: walk.Joined{Border: g.size}}
 	if !g.sealed() {
-		f.border, f.part = g.size-int64(len(x.rec.Tail)), x.rec.Tail
+		f.Border, f.Part = g.size-int64(len(x.rec.Tail)), x.rec.Tail
 	}
-	if f.border == 0 {
+	if f.Border == 0 {
 		return f, nil
 	}
 	// The topic may be deleted by now, and another one have the directory.
@@ -224,6 +228,7 @@ func (x *shortening) open(k int) (*segmentBytes, error) {
 	if err != nil {
 		return nil, fmt.Errorf("segment: open %s: %w", f.name, err)
 	}
+	f.File = f.file
 	return f, nil
 }
 
@@ -231,18 +236,4 @@ func (f *segmentBytes) close() {
 	if f.file != nil {
 		_ = f.file.Close()
 	}
-}
-
-// ReadAt implements io.ReaderAt.
-func (f *segmentBytes) ReadAt(b []byte, at int64) (n int, err error) {
-	if at < f.border {
-		n, err = f.file.ReadAt(b[:min(int64(len(b)), f.border-at)], at)
-		if err != nil || n == len(b) {
-			return n, err
-		}
-	}
-	if n += copy(b[n:], f.part[at+int64(n)-f.border:]); n < len(b) {
-		return n, io.EOF
-	}
-	return n, nil
 }

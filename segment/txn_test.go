@@ -8,6 +8,7 @@ import (
 
 	"millrace/protocol"
 	"millrace/protocol/batch"
+	"millrace/segment/partdir"
 )
 
 // txnWorld is a log with transactions of several producers.
@@ -213,6 +214,71 @@ func TestAbortSearchUnderWay(t *testing.T) {
 	w.waiting = job
 	if w.take(s, w.await(s, id)); told.Len() > 0 {
 		t.Error(told.String())
+	}
+	w.stop()
+}
+
+// A lost .txnindex is made of the logs, which may tell of fewer transactions: some had all their batches in deleted
+// segments. And the last markers may be in no file. Readers learn of all that concern them nevertheless.
+func TestAbortedWithoutTheirFiles(t *testing.T) {
+	for seed := range uint64(24) {
+		w := newTxnWorld(t, seed)
+		for range 200 {
+			w.add()
+			w.settle()
+		}
+		l := w.log(w.tp)
+		homeOf(l).SetStart(l, min(l.segs[len(l.segs)/2].base, l.marks.LastStable))
+		w.stop()
+		for _, g := range l.segs {
+			_ = w.fs.Remove(g.path(partdir.Aborts)) // not each has one
+		}
+		w.open()
+		l = w.log(w.tp)
+		s := homeOf(l)
+		s.o.Log = slog.New(slog.DiscardHandler)
+		all, stable := w.aborted(l.marks.High)
+		for _, b := range w.recs {
+			if b.ends || b.base < l.marks.Start || b.next > stable {
+				continue
+			}
+			res := w.await(s, s.Read(l, b.base, stable, 1, true))
+			has := func(a Abort) bool { return a.PID == b.pid && a.First <= b.base && b.base < a.Last }
+			want := slices.ContainsFunc(all, has)
+			if w.take(s, res); res.Code != protocol.None || slices.ContainsFunc(res.Aborted, has) != want {
+				t.Errorf("seed %d: offset %d, aborted %v: %v, %+v", seed, b.base, want, res.Code, res.Aborted)
+				break
+			}
+		}
+		w.stop()
+	}
+}
+
+// While a job reads a .txnindex, more comes to be there alone.
+func TestAbortSearchIsOvertaken(t *testing.T) {
+	w := newTxnWorld(t, 1)
+	l := w.log(w.tp)
+	s := homeOf(l)
+	s.Configure(l, DefaultConfig())
+	grow := func() {
+		for range 4000 {
+			w.add()
+			w.settle()
+		}
+		w.checkpoint()
+	}
+	grow()
+	read := func() uint32 { return s.Read(l, 0, l.marks.LastStable, 20_000, true) }
+	want := w.await(s, read())
+	w.take(s, want)
+	grow()
+	id := read()
+	search := w.holdBack(jobAborts)
+	grow()
+	w.waiting = append(w.waiting, search)
+	got := w.await(s, id)
+	if w.take(s, got); len(want.Aborted) == 0 || !slices.Equal(got.Aborted, want.Aborted) {
+		t.Errorf("%v: %d aborted transactions, not %d", got.Code, len(got.Aborted), len(want.Aborted))
 	}
 	w.stop()
 }

@@ -32,25 +32,30 @@ func (f *Files) Forget(below int64) {
 	f.kept -= n
 }
 
+// Aborts are what a job has found of those in .txnindex. Made anew they may be fewer, for the batches of some are
+// deleted, or more, of which the file does not know yet.
+type Aborts struct {
+	list   index.Aborts
+	covers int64 // so many entries of the file
+}
+
 // Aborted appends the aborted transactions with batches in [from, to) whose markers are in this
-// segment. over: no later segment has one. False: t is needed, or a newer one.
-func (f *Files) Aborted(t *Tables, from, to int64, dst []index.Abort) (_ []index.Abort, over, ok bool) {
-	if n := int(f.filed.aborts) - f.kept; n > 0 && from < f.cold {
-		if t == nil || t.aborts.Entries() < n {
+// segment. over: no later segment has one. False: read is needed, or a newer one.
+func (f *Files) Aborted(read *Aborts, from, to int64, dst []index.Abort) (_ []index.Abort, over, ok bool) {
+	if cold := f.filed.aborts - int64(f.kept); cold > 0 && from < f.cold {
+		if read == nil || read.covers < cold {
 			return dst, false, false
 		}
-		if dst, over = within(&t.aborts, n, from, to, dst); over {
+		n := read.list.Entries()
+		if f.aborts.Entries() > 0 {
+			n = read.list.Behind(f.aborts.At(0).Last)
+		}
+		if dst, over = within(&read.list, n, from, to, dst); over {
 			return dst, true, true
 		}
 	}
 	dst, over = within(&f.aborts, f.aborts.Entries(), from, to, dst)
 	return dst, over, true
-}
-
-// AbortedIn is Aborted with what was read of the file now.
-func (f *Files) AbortedIn(x *index.Aborts, from, to int64, dst []index.Abort) (_ []index.Abort, over bool) {
-	dst, over, _ = f.Aborted(&Tables{aborts: *x}, from, to, dst)
-	return dst, over
 }
 
 // within looks at the first n entries.
@@ -60,18 +65,25 @@ func within(x *index.Aborts, n int, from, to int64, dst []index.Abort) (_ []inde
 		if a.First < to {
 			dst = append(dst, a)
 		}
-		if a.Stable >= to {
+		if a.Stable >= to && a.Stable != a.First { // so earlier versions said that they did not know
 			return dst, true
 		}
 	}
 	return dst, false
 }
 
+// ErrAbortsLost says that nobody can tell which batches of a segment were aborted.
+var ErrAbortsLost = errors.New("segment: the log that they could be found in is damaged, too")
+
 // Aborts reads .txnindex. What is damaged or lost is made anew in memory; rule says why.
-func (r *Reader) Aborts(files vfs.FS) (x index.Aborts, rule string, err error) {
-	if x, rule, err = r.readAborts(files); rule != "" {
-		x, err = r.findAborts(files)
+func (r *Reader) Aborts(files vfs.FS) (x Aborts, rule string, err error) {
+	if x.list, rule, err = r.readAborts(files); rule != "" {
+		damaged := false
+		if x.list, damaged, err = r.findAborts(files); damaged && int64(x.list.Entries()) < r.filed.aborts {
+			return Aborts{}, rule, ErrAbortsLost
+		}
 	}
+	x.covers = r.filed.aborts
 	return x, rule, err
 }
 
@@ -96,6 +108,8 @@ type survey struct {
 	ended map[int64]bool  // a marker of it was here
 	found []index.Abort   // First −1: with no batch here
 	early []int           // of found: those that may have begun before this segment
+
+	damaged bool // the log is: what lies before that counts
 }
 
 func (s *survey) batch(v batch.View) {
@@ -120,7 +134,7 @@ func (s *survey) batch(v batch.View) {
 	s.ended[pid] = true
 }
 
-func (r *Reader) survey(files vfs.FS, base, size int64) (s survey, err error) {
+func (r *Reader) survey(files vfs.FS, base int64) (s survey, err error) {
 	s = survey{open: map[int64]int64{}, ended: map[int64]bool{}}
 	name := partdir.File(r.place.Dir, base, partdir.Log)
 	f, err := files.Open(name, vfs.ReadOnly, false)
@@ -128,26 +142,30 @@ func (r *Reader) survey(files vfs.FS, base, size int64) (s survey, err error) {
 		return s, fmt.Errorf("segment: open %s: %w", name, err)
 	}
 	defer f.Close()
-	if size < 0 {
-		if size, err = f.Size(); err != nil {
-			return s, fmt.Errorf("segment: size of %s: %w", name, err)
-		}
+	size, err := f.Size()
+	if err != nil {
+		return s, fmt.Errorf("segment: size of %s: %w", name, err)
 	}
-	_, err = walk.Log(f, name, base, size, func(v batch.View, _ int64) error {
+	in := walk.Joined{File: f, Border: size}
+	if base == r.log.Base && size >= r.log.Written {
+		in.Border, in.Part = r.log.Written, r.log.Rest
+	}
+	valid, err := walk.Log(&in, name, base, in.Size(), func(v batch.View, _ int64) error {
 		s.batch(v)
 		return nil
 	})
-	if bad := (*manifest.CorruptError)(nil); errors.As(err, &bad) {
-		err = nil // what lies before the damage counts
+	s.damaged = size < r.log.Written || in.Size() == r.log.Size && valid < r.log.Size
+	if errors.As(err, new(*manifest.CorruptError)) {
+		s.damaged, err = true, nil
 	}
 	return s, err
 }
 
-// findAborts makes .txnindex anew, as far as the logs tell.
-func (r *Reader) findAborts(files vfs.FS) (x index.Aborts, err error) {
-	s, err := r.survey(files, r.log.Base, r.log.Written)
+// findAborts makes .txnindex anew, as far as the logs tell. damaged: its own ends early.
+func (r *Reader) findAborts(files vfs.FS) (x index.Aborts, damaged bool, err error) {
+	s, err := r.survey(files, r.log.Base)
 	if err != nil {
-		return x, err
+		return x, false, err
 	}
 	early := map[int64]*index.Abort{}
 	for _, i := range s.early {
@@ -155,16 +173,16 @@ func (r *Reader) findAborts(files vfs.FS) (x index.Aborts, err error) {
 	}
 	names, err := files.List(r.place.Dir)
 	if err != nil {
-		return x, fmt.Errorf("segment: list %s: %w", r.place.Dir, err)
+		return x, false, fmt.Errorf("segment: list %s: %w", r.place.Dir, err)
 	}
 	for i := len(names) - 1; i >= 0 && len(early) > 0; i-- { // List has them in order
 		base, is := partdir.BaseOf(names[i])
 		if !is || !strings.HasSuffix(names[i], partdir.Log) || base >= r.log.Base {
 			continue
 		}
-		before, err := r.survey(files, base, -1)
+		before, err := r.survey(files, base)
 		if err != nil {
-			return x, err
+			return x, false, err
 		}
 		for pid, a := range early {
 			if first, is := before.open[pid]; is {
@@ -177,9 +195,8 @@ func (r *Reader) findAborts(files vfs.FS) (x index.Aborts, err error) {
 	}
 	for _, a := range s.found {
 		if a.First >= 0 {
-			a.Stable = a.First // it is not known what else was open: who searches goes on
-			x.Append(a)
+			x.Append(a) // stable up to 0, for it is not known what else was open: who searches goes on
 		}
 	}
-	return x, nil
+	return x, s.damaged, nil
 }

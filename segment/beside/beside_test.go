@@ -152,7 +152,7 @@ func (r *rig) lookups() {
 	}
 	for i, at := range r.at {
 		pos, exact, ok := r.f.Position(&l.Tables, r.first[i])
-		if !ok || !exact || pos > at || at-pos > 3*interval+3*9500 {
+		if !ok || !exact || pos > at || at-pos > checksum.PieceBytes {
 			r.t.Fatalf("the batch at %d is looked for at %d (%v, %v)", at, pos, exact, ok)
 		}
 		p, ok := r.f.Piece(&l.Tables, at, r.log.Size, r.log.End)
@@ -350,7 +350,10 @@ func (r *rig) cut(n int, onDisk bool) {
 	pending := r.f.AppendPending(nil)
 	r.log.Sealed, r.log.Finished = false, false
 	r.f = Restore(r.log.ID, &rec)
-	again := r.f.Cut(r.disk, r.place.Dir, r.log, r.first[n], pending, onDisk)
+	again, err := r.f.Cut(r.disk, r.place.Dir, r.log, r.first[n], pending, onDisk)
+	if err != nil {
+		r.t.Fatal(err)
+	}
 	for i, at := range r.at[:n] {
 		if at >= again.From {
 			again.Append(r.bytes[at:r.at[i+1]], at, interval)

@@ -18,14 +18,17 @@ type Cut struct {
 // Cut begins to make f that of a log which ends at offset to and is appended to again. Of a batch
 // that holds the offset nothing stays. pending is what the record has (AppendPending). There may be
 // no files yet. They are read and not changed: the next Write does that.
-func (f *Files) Cut(disk vfs.FS, dir string, log Log, to int64, pending []byte, onDisk bool) Cut {
+func (f *Files) Cut(disk vfs.FS, dir string, log Log, to int64, pending []byte, onDisk bool) (c Cut, err error) {
 	f.closed = false
-	c := Cut{files: f, entry: -1}
+	c = Cut{files: f, entry: -1}
 	if !f.RestorePending(log, pending) || !onDisk || f.unknown || !c.shorten(disk, f.Reader(dir, log), to) {
 		read, recent := f.Reader(dir, log), f.aborts
 		*f, c.entry = New(log.ID), -1
 		if onDisk {
-			f.aborts, _ = read.findAborts(disk) // what cannot be read now the next reader reports
+			// Damage below the cut is met by who appends what stays.
+			if f.aborts, _, err = read.findAborts(disk); err != nil {
+				return c, err
+			}
 		}
 		if recent.Entries() > 0 { // their markers may be in no file yet
 			f.aborts.TruncateTo(recent.At(0).Last)
@@ -37,7 +40,7 @@ func (f *Files) Cut(disk vfs.FS, dir string, log Log, to int64, pending []byte, 
 	}
 	f.longer = onDisk
 	c.From = min(max(c.entry, 0), f.sums.Running().Begin)
-	return c
+	return c, nil
 }
 
 // Append is Files.Append for a batch that stays.

@@ -42,12 +42,13 @@ type filed struct {
 // Log is the .log that the files stand beside, as it is at the moment of a call.
 type Log struct {
 	checksum.ID
-	Size     int64 // bytes of batches
-	End      int64 // offset after its last record
-	Written  int64 // bytes of batches that are in the file
-	Interval int64 // index.interval.bytes
-	Sealed   bool  // it is not appended to any more,
-	Finished bool  // and is wholly in its file
+	Size     int64  // bytes of batches
+	End      int64  // offset after its last record
+	Written  int64  // bytes of batches that are in the file
+	Rest     []byte // a block of what follows them, where markers may be looked for
+	Interval int64  // index.interval.bytes
+	Sealed   bool   // it is not appended to any more,
+	Finished bool   // and is wholly in its file
 }
 
 // New begins a segment that has no files yet.

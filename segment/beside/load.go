@@ -64,7 +64,10 @@ func (f *Files) Damaged(finished bool) (news, now bool) {
 // in the files too when nobody else writes to them.
 func (r *Reader) Load(owners *partdir.Owners, files vfs.FS) (l Loaded) {
 	offsets, rule, err := r.readOffsets(files)
-	if l.offsets, l.Err = offsets.Bytes(), err; rule != "" {
+	if !r.sums {
+		l.offsets = offsets.Bytes()
+	}
+	if l.Err = err; rule != "" {
 		l.broken(&r.place, partdir.Index, 0, rule)
 	}
 	if l.Err == nil {
@@ -73,9 +76,12 @@ func (r *Reader) Load(owners *partdir.Owners, files vfs.FS) (l Loaded) {
 		}
 	}
 	if l.Err == nil {
-		if l.aborts, rule, l.Err = r.Aborts(files); rule != "" {
+		if l.Aborts, rule, l.Err = r.Aborts(files); rule != "" {
 			l.broken(&r.place, partdir.Aborts, 0, rule)
 		}
+	}
+	if errors.Is(l.Err, ErrAbortsLost) { // that is for those to hear who ask for them; and no file may say otherwise
+		l.Err, r.whole = nil, false
 	}
 	if l.Err == nil && (len(l.Broken) > 0 || r.Rebuilds()) {
 		l.Err = r.rebuild(owners, files, &l)
@@ -165,7 +171,7 @@ func (r *Reader) rebuild(owners *partdir.Owners, files vfs.FS, l *Loaded) error 
 	}
 	defer in.Close()
 	f := New(r.log.ID)
-	f.aborts = l.aborts
+	f.aborts = l.Aborts.list
 	valid, err := walk.Log(in, name, r.log.Base, r.log.Written, func(v batch.View, pos int64) error {
 		f.Append(v, pos, r.log.Interval)
 		return nil
@@ -179,12 +185,14 @@ func (r *Reader) rebuild(owners *partdir.Owners, files vfs.FS, l *Loaded) error 
 		l.broken(&r.place, partdir.Log, valid, "length")
 	}
 	if !r.whole || valid < r.log.Written {
-		l.Tables = f.tables(r.log.ID)
+		if l.sums.Len() == 0 { // else those of the file reach further
+			l.offsets, l.sums = nil, checksum.TableOf(r.log.ID, f.sums.Pieces())
+		}
 		return nil
 	}
 	now := manifest.Segment{Size: r.log.Size, End: r.log.End}
 	edits := f.Whole(r.log.ID, &now)
-	l.Tables = f.tables(r.log.ID)
+	l.offsets, l.sums = nil, checksum.TableOf(r.log.ID, f.sums.Pieces())
 	err = owners.In(files, r.place.Dir, r.place.Topic, false, func() error {
 		for _, e := range edits {
 			if err := files.WriteFile(r.place.File(e.Ending), e.Data); err != nil {
@@ -195,12 +203,7 @@ func (r *Reader) rebuild(owners *partdir.Owners, files vfs.FS, l *Loaded) error 
 	})
 	if err == nil { // else it is right in memory, and the next one who loads it tries again
 		mended := Restore(r.log.ID, &now)
-		l.mended = &mended
+		l.mended, l.Aborts.covers = &mended, max(l.Aborts.covers, now.Aborts)
 	}
 	return nil
-}
-
-// tables are those of a log that is wholly appended here.
-func (f *Files) tables(id checksum.ID) Tables {
-	return Tables{f.offsets.Bytes(), checksum.TableOf(id, f.sums.Pieces()), f.aborts}
 }

@@ -5,15 +5,21 @@ import (
 	"millrace/segment/index"
 )
 
-// Tables are what .index and .sums have, in memory. A job loads them (Reader.Load).
+// Tables are what readers need of the files, in memory. A job loads them (Reader.Load). Only whole pieces can be
+// checked, so .sums serves as the index, at an eighth of its size.
 type Tables struct {
-	offsets []byte
+	offsets []byte // only where there are no sums
 	sums    checksum.Table
-	aborts  index.Aborts
+	Aborts  Aborts
 }
 
 // Bytes is what they take.
-func (t *Tables) Bytes() int64 { return int64(len(t.offsets) + t.sums.Bytes() + len(t.aborts.Bytes())) }
+func (t *Tables) Bytes() int64 {
+	return int64(len(t.offsets) + t.sums.Bytes() + len(t.Aborts.list.Bytes()))
+}
+
+// Extend adds what Files.Written has returned since they began to be loaded.
+func (t *Tables) Extend(id checksum.ID, pieces []checksum.Piece) { t.sums.Extend(id, pieces) }
 
 // Needed says whether readers need Tables for the sums: because they are in the file, or have to be
 // made anew.
@@ -28,8 +34,11 @@ func (f *Files) Position(t *Tables, offset int64) (pos int64, exact, ok bool) {
 	if t == nil {
 		return 0, false, false
 	}
+	if t.offsets == nil {
+		return t.sums.Position(offset), true, true
+	}
 	pos = int64(index.LookupOffset(t.offsets, f.offsets.Base(), offset))
-	return pos, pos == 0 || !f.unknown, true // if there are sums, the index has one, too
+	return pos, pos == 0, true
 }
 
 // Piece is the one that holds a position: from t, from those that are not in the file yet, or the

@@ -70,8 +70,8 @@ func (f *Files) writeSums(log Log, w *Write) {
 	})
 }
 
-// Written forgets what is in the files now.
-func (f *Files) Written(w *Write) {
+// Written forgets what is in the files now. Tables have to be extended by the pieces.
+func (f *Files) Written(w *Write) (pieces []checksum.Piece) {
 	f.offsets.Drop(w.nOffsets)
 	f.times.Drop(w.nTimes)
 	f.filed.offsets += int64(w.nOffsets)
@@ -81,10 +81,12 @@ func (f *Files) Written(w *Write) {
 	f.filed.offsetSum, f.filed.timeSum, f.filed.abortSum = w.offsetSum, w.timeSum, w.abortSum
 	f.longer = f.longer && !w.longer
 	if !f.unknown {
+		pieces = f.sums.Pieces()[:w.nEntries]
 		f.sums.Drop(w.nEntries)
 		f.filed.entries += int64(w.nEntries)
 		f.closed = f.closed || w.closes
 	}
+	return pieces
 }
 
 // Whole seals a segment whose files are all made now, whatever there is of them: those are its edits.

@@ -216,6 +216,21 @@ func (t *Table) Find(pos int64) (Piece, bool) {
 	return t.At(i), true
 }
 
+// Position is where the first piece begins that reaches beyond an offset; End if none does.
+func (t *Table) Position(offset int64) int64 {
+	return t.At(sort.Search(t.Len(), func(i int) bool { return t.At(i).Next > offset }) - 1).End
+}
+
+// Extend adds those of the pieces that follow its last one.
+func (t *Table) Extend(id ID, pieces []Piece) {
+	for i := range pieces {
+		if pieces[i].Begin == t.End() {
+			t.entries, t.base = AppendEntries(t.entries, id, int64(t.Len()), pieces[i:]), id.Base
+			return
+		}
+	}
+}
+
 // Bytes is what the table takes in memory.
 func (t *Table) Bytes() int { return len(t.entries) }
 

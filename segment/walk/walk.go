@@ -36,3 +36,27 @@ func Log(f io.ReaderAt, name string, base, size int64, each func(v batch.View, p
 		}
 	}
 }
+
+// Joined is a log whose file has it up to Border. Part follows there.
+type Joined struct {
+	File   io.ReaderAt // may be nil if Border is 0
+	Border int64
+	Part   []byte
+}
+
+// Size is where Part ends.
+func (j *Joined) Size() int64 { return j.Border + int64(len(j.Part)) }
+
+// ReadAt implements io.ReaderAt.
+func (j *Joined) ReadAt(b []byte, at int64) (n int, err error) {
+	if at < j.Border {
+		n, err = j.File.ReadAt(b[:min(int64(len(b)), j.Border-at)], at)
+		if err != nil || n == len(b) {
+			return n, err
+		}
+	}
+	if n += copy(b[n:], j.Part[at+int64(n)-j.Border:]); n < len(b) {
+		return n, io.EOF
+	}
+	return n, nil
+}

@@ -1,0 +1,151 @@
+package segment
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"millrace/internal/vfs"
+	"millrace/protocol"
+	"millrace/protocol/batch"
+	"millrace/segment/partdir"
+)
+
+// put appends a batch when there is room for it.
+func (r *rig) put(l *Log, v batch.View) {
+	r.t.Helper()
+	for turns := 0; homeOf(l).Admit(len(v)) != Admitted; turns++ {
+		if r.turn(); turns > 5000 {
+			r.t.Fatal("never admitted")
+		}
+		r.perform(len(r.waiting))
+	}
+	homeOf(l).AppendLeader(l, v, 1, r.now.Wall)
+}
+
+// checkpoint makes one of all that is appended.
+func (r *rig) checkpoint() {
+	r.settle()
+	r.shards[0].checkpoint.first = true
+	r.settle()
+}
+
+// holdBack turns until a job of a kind is wanted, and takes it out of what waits.
+func (r *rig) holdBack(kind jobKind) effect {
+	r.t.Helper()
+	for range 1000 {
+		r.turn()
+		for i, e := range r.waiting {
+			if e.job != nil && r.shards[e.core].jobs.At(e.job.ID).kind == kind {
+				r.waiting = append(r.waiting[:i], r.waiting[i+1:]...)
+				return e
+			}
+		}
+		r.perform(len(r.waiting))
+	}
+	r.t.Fatal("no such job")
+	return effect{}
+}
+
+// A segment is read, or begins to be, and then grows. What came later is found as quickly and checked as well: a
+// batch's CRC does not cover its leader epoch.
+func TestTablesFollowTheirSegment(t *testing.T) {
+	const epochAt = 12
+	for _, loading := range []bool{false, true} {
+		r := newRig(t, 0)
+		r.o.CacheBytes = 1
+		r.topic(1, 1, DefaultConfig())
+		r.open()
+		s, l, v := r.shards[0], r.log(firstTP), makeBatch(t, 1, 5000, r.now.Wall, 1)
+		grow := func(batches int) {
+			for range batches {
+				r.put(l, v)
+			}
+			r.checkpoint()
+		}
+		grow(500)
+		id := s.Read(l, 0, 1, 1, false)
+		if loading {
+			load := r.holdBack(jobIndex)
+			grow(1000)
+			r.waiting = append(r.waiting, load)
+		}
+		r.take(s, r.await(s, id))
+		grow(2000)
+		before := s.Stats().ColdChecked
+		if got := r.take(s, r.await(s, s.Read(l, 2000, 2001, 1, false))); batch.View(got).BaseOffset() != 2000 {
+			t.Error("another batch")
+		}
+		if n := s.Stats().ColdChecked - before; n > 256<<10 {
+			t.Errorf("%d bytes were gone through for one batch", n)
+		}
+		if err := r.fs.Flip(l.active().path(partdir.Log), int64(2200*len(v)+epochAt), 1); err != nil {
+			t.Fatal(err)
+		}
+		res := r.await(s, s.Read(l, 2200, 2201, 1, false))
+		if r.take(s, res); res.Code != protocol.CorruptMessage {
+			t.Errorf("a batch with a wrong epoch: %v", res.Code)
+		}
+		r.stop()
+	}
+}
+
+// loadCounter counts how often tables are loaded.
+type loadCounter struct {
+	vfs.FS
+	loads int
+}
+
+func (c *loadCounter) ReadFile(name string) ([]byte, error) {
+	if strings.HasSuffix(name, partdir.Sums) {
+		c.loads++
+	}
+	return c.FS.ReadFile(name)
+}
+
+// Who goes round many large segments has their tables loaded once. They go when nobody comes any more, and where there
+// is no room at all every reading still comes to an end.
+func TestTablesStayWhileTheyAreRead(t *testing.T) {
+	const logs, batches = 12, 6
+	r := newRig(t, 0)
+	r.topic(1, logs, DefaultConfig())
+	files := &loadCounter{FS: r.fs}
+	r.use = files
+	r.open()
+	for _, l := range r.shards[0].Logs() {
+		for range batches {
+			r.put(l, makeBatch(t, 1, 70_000, r.now.Wall, 1))
+		}
+	}
+	r.stop()
+	r.open()
+	s := r.shards[0]
+	rounds := func() {
+		for at := range int64(batches) {
+			var ids []uint32
+			for _, l := range s.Logs() {
+				ids = append(ids, s.Read(l, at, at+1, 1, false))
+			}
+			for _, id := range ids {
+				if got := r.take(s, r.await(s, id)); len(got) == 0 {
+					t.Fatalf("nothing at %d", at)
+				}
+			}
+			r.now.Mono = r.now.Mono.Add(time.Second)
+			r.settle()
+		}
+	}
+	s.rd.tables.idle = 0
+	if rounds(); files.loads != logs {
+		t.Errorf("%d loads for %d segments", files.loads, logs)
+	}
+	r.now.Mono = r.now.Mono.Add(tablesUsed)
+	if r.settle(); s.rd.tables.bytes != 0 {
+		t.Errorf("%d bytes are kept for nobody", s.rd.tables.bytes)
+	}
+	s.rd.tables.most = 0
+	if rounds(); s.rd.tables.bytes != 0 {
+		t.Errorf("%d bytes are kept beyond the limit", s.rd.tables.bytes)
+	}
+	r.stop()
+}
