@@ -107,7 +107,7 @@ func (s *Shard) checkpointDue() bool {
 	case s.now.Mono < s.fullUntil, s.move.holdsCheckpoints(), s.cut.holdsCheckpoints():
 		return false
 	case s.draining && s.quiet():
-		return !s.drained && !s.checkpoint.final
+		return !s.drained && !s.checkpoint.final && s.filesAtRest()
 	case s.checkpoint.first, s.checkpoint.owed > 0:
 		return true
 	case s.inLaps():
@@ -260,9 +260,8 @@ func (s *Shard) writeCheckpoint() {
 		Replay: w.replay, Journal: s.id, Logs: w.logs, Generation: w.relies, Lap: w.lap, Number: w.number,
 	}
 	t := &checkpointTask{Task: s.newTask(), dirty: s.fl.dirty, fresh: s.fl.fresh}
-	w.beside = slices.DeleteFunc(w.beside, func(i sideWrite) bool {
-		return i.seg.removed || i.seg.gone && !i.seg.onDisk || i.seg.log.left()
-	})
+	t.Many = w.final && s.retention.unsynced
+	w.beside = slices.DeleteFunc(w.beside, func(i sideWrite) bool { return i.seg.gone || i.seg.log.left() })
 	for i := range w.beside {
 		t.Indexes = append(t.Indexes, w.beside[i].change())
 	}
@@ -274,7 +273,7 @@ func (s *Shard) writeCheckpoint() {
 	}
 	s.fl.dirty, s.fl.fresh = s.cuts(t), nil
 	for _, g := range t.fresh {
-		if !g.removed && !g.log.left() {
+		if !g.gone && !g.log.left() {
 			t.Dirs = append(t.Dirs, g.log.dir())
 		}
 	}
@@ -302,15 +301,12 @@ type checkpointTask struct {
 func (s *Shard) cuts(t *checkpointTask) (kept []*seg) {
 	for _, g := range t.dirty {
 		g.dirty = false
-		if g.removed || g.log.left() {
+		if g.gone || g.log.left() {
 			t.Many = t.Many || g.log.fault != nil // what it has written is durable all the same
 			continue
 		}
 		if !g.onDisk { // sealed, and not yet written at all
-			g.dirty = !g.gone
-			if g.dirty {
-				kept = append(kept, g)
-			}
+			g.dirty, kept = true, append(kept, g)
 			continue
 		}
 		c := durable.Cut{Segment: g.place(), Size: -1}

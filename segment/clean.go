@@ -106,7 +106,7 @@ func (s *Shard) judge(l *Log, all bool) compact.State {
 // consider is the cleaner's part of a walk over all logs.
 func (s *Shard) consider(l *Log) {
 	c := &s.clean
-	if !l.cfg.Compact || l.clean.bad || c.cfg.Disabled || s.move.log == l || s.relocating(l) {
+	if !s.cleanable(l) {
 		return
 	}
 	c.logs++
@@ -128,20 +128,27 @@ func (s *Shard) consider(l *Log) {
 // choose begins with the dirtiest log after a walk.
 func (s *Shard) choose() {
 	c := &s.clean
-	best, state, behind := c.best, c.state, c.behind
+	best, behind := c.best, c.behind
 	c.seen, c.stats.MaxRatio = c.logs, c.ratio
 	c.best, c.ratio, c.logs, c.behind = nil, 0, 0, false
 	if behind && s.now.Mono >= c.asked {
 		s.wantCheckpoint() // nothing else may ask for one for a long time
 		c.asked = s.now.Mono.Add(max(c.backoff(), time.Second))
 	}
-	if best != nil && !best.dropped && best != s.move.log && !best.cutting && c.now == nil && !c.cfg.Disabled &&
-		!s.relocating(best) && !s.draining && s.now.Mono >= c.full {
-		c.queued = !s.shared.cleaners.take(s.core, c.cfg.Threads)
-		if !c.queued {
+	if best == nil || best.left() || best.cutting || !s.cleanable(best) || c.now != nil || s.draining ||
+		s.now.Mono < c.full {
+		return
+	}
+	// A walk over many logs takes turns, in which this one may have lost segments at either end.
+	if state := s.judge(best, false); state.Due {
+		if c.queued = !s.shared.cleaners.take(s.core, c.cfg.Threads); !c.queued {
 			s.startRound(best, state)
 		}
 	}
+}
+
+func (s *Shard) cleanable(l *Log) bool {
+	return l.cfg.Compact && !l.clean.bad && !s.clean.cfg.Disabled && s.move.log != l && !s.relocating(l)
 }
 
 // cleaners is what the shards' cleaners have in common.

@@ -162,7 +162,6 @@ func (s *Shard) removeReplaced() {
 			continue
 		}
 		for _, g := range r.old {
-			g.removed = true
 			s.files.close(g)
 		}
 		s.rm.Add(r.names...)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"sort"
 	"strings"
 
@@ -29,7 +30,7 @@ func (op *opening) finishLogs() error {
 	op.progress.Of(int64(logs))
 	for _, s := range op.shards {
 		s.recovering = false
-		s.verify.on = behind
+		s.verify.on, s.retention.unsynced = behind, !op.dir.Clean && len(s.list) > 0
 		bad := make([]error, len(s.list))
 		err := parallel.Do(len(s.list), op.o.workers(8), func(i int) error {
 			defer op.progress.Add(1)
@@ -86,7 +87,8 @@ func (op *opening) finishLog(l *Log) error {
 	m := &l.marks
 	l.recovered()
 	s := l.host.(*Shard)
-	if s.verify.on || op.neverWritten(l) {
+	swapped := slices.ContainsFunc(l.segs, func(g *seg) bool { return g.gen != 0 }) // perhaps set aside in the midst
+	if s.verify.on && !swapped || op.neverWritten(l) {
 		s.dropSegments(l)
 		return nil
 	}

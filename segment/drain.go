@@ -20,6 +20,12 @@ func (s *Shard) Partly() bool { return s.partly }
 // quiet says that all that was appended is durable in the journal.
 func (s *Shard) quiet() bool { return s.j.Quiet() }
 
+// filesAtRest says that none is on its way in or out. The last checkpoint waits for that: a start that finds it may
+// look into no directory (verify.go).
+func (s *Shard) filesAtRest() bool {
+	return !s.retention.running && s.clean.now == nil && s.allRemoved() && s.jobs.Len() == 0
+}
+
 // drainPatience is how long a clean stop waits for space on a full disk. The journal
 // holds what the segments lack: the next start replays it.
 const drainPatience = 2 * time.Second
@@ -36,9 +42,8 @@ func (s *Shard) drainTurn() {
 		return
 	}
 	switch {
-	case s.checkpoint.final && s.checkpoint.state == checkpointIdle && s.clean.now == nil:
-		// Files on their way out go first: a start after a clean stop looks for none.
-		s.drained = s.allRemoved()
+	case s.checkpoint.final && s.checkpoint.state == checkpointIdle:
+		s.drained = s.filesAtRest()
 	case s.full && s.quiet() && s.now.Mono >= s.drainBy:
 		s.log.Warn("stopped without writing all segments: the next start recovers from the journal",
 			"err", s.why)

@@ -19,12 +19,13 @@ type retention struct {
 	running bool
 	soon    bool // a configuration changed
 	clock   clock.Steady
-	wall    int64 // of this round
+	wall    int64 // of the last turn of a round
 	removed []*seg
 	starts  []*Log // with a new start that is not yet durable
 	drops   []*Log // dropped, their directories not yet removed
 
 	renaming    int   // jobs that have some of removed or drops
+	unsynced    bool  // files were deleted since the start, which a power loss might bring back
 	forgetAfter int64 // producer.id.expiration.ms
 }
 
@@ -60,9 +61,9 @@ func (s *Shard) retentionTurn() {
 	s.removeReplaced()
 	if !k.running && (s.now.Mono >= k.due || k.soon) && !s.draining {
 		k.running, k.soon, k.at = true, false, 0
-		k.wall = k.clock.Wall(s.now)
 	}
 	if k.running {
+		k.wall = k.clock.Wall(s.now) // it may have been set back since the last turn
 		for n := 0; n < retentionLogs && k.at < len(s.list); k.at++ {
 			if l := s.list[k.at]; l != nil && l.marks.End > 0 && !s.frozen(l) {
 				s.enforceRetention(l)
@@ -252,7 +253,7 @@ func (s *Shard) removeSegments() {
 			return false
 		}
 		s.files.close(g)
-		if g.removed = true; g.onDisk {
+		if g.onDisk {
 			segs, gone = append(segs, g), append(gone, g.place())
 		} else {
 			s.nameless(g)
@@ -299,6 +300,7 @@ func (s *Shard) removeLogs() {
 // startRemoval starts a job that renames what is to go, and begins with it.
 func (s *Shard) startRemoval(segs []*seg, run func() removal.Left) {
 	s.retention.renaming++
+	s.retention.unsynced = true
 	s.job(jobRemove, segs, func() any { return run() })
 }
 
@@ -321,6 +323,7 @@ func (s *Shard) noteRemoval(err error) {
 // removeTurn starts the next step when it is due.
 func (s *Shard) removeTurn() {
 	if step := s.rm.Step(s.o.FS, s.now.Mono, s.removalHaste()); step != nil {
+		s.retention.unsynced = true
 		s.job(jobStep, nil, func() any { return step() })
 	}
 }
@@ -386,7 +389,8 @@ func (s *Shard) leave(l *Log) {
 // compactList closes the holes that dropped logs left, between two walks.
 func (s *Shard) compactList() {
 	s.holes++
-	if s.holes < 64 || 2*s.holes < len(s.list) || s.checkpoint.state == checkpointWalking || s.retention.running {
+	if s.holes < 64 || 2*s.holes < len(s.list) || s.checkpoint.state == checkpointWalking || s.retention.running ||
+		s.verify.on {
 		return
 	}
 	n := 0

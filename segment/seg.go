@@ -83,7 +83,6 @@ type segFile struct {
 	preparing    bool   // a job opens or extends it
 	loading      bool   // a job reads what stands beside it
 	trimming     bool   // a job cuts it to size
-	removed      bool   // the job that deletes it was started
 	mends        uint8  // counts how often the files beside it were built anew
 	inCheckpoint uint64 // number of the first checkpoint that has the segment as sealed, 0: none
 	activeIn     uint64 // and of the first that has it as active, with a file

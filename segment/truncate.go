@@ -206,13 +206,11 @@ func (s *Shard) loadTruncated(c *truncation) {
 		g.gone = true
 		s.rd.forget(g)
 		if slices.ContainsFunc(r.Segments, func(x manifest.Segment) bool { return x.Base == g.base }) {
-			g.removed = true // no checkpoint has anything to do with it
 			if g.fd.pins == 0 {
 				s.files.close(g)
 			}
 			continue
 		}
-		g.removed = g.removed || c.work.aside // a checkpoint would not find its file
 		c.above = append(c.above, g)
 	}
 	if c.work.aside {

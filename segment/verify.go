@@ -50,7 +50,7 @@ func (s *Shard) verifyTurn() {
 		}
 		n++
 		for _, g := range l.segs {
-			if g.onDisk && !g.gone && g.fd.f == nil {
+			if g.onDisk && !g.gone && g.fd.f == nil && !g.preparing { // or its name may still be of what it replaces
 				list = append(list, expected{g, "", g.written})
 			}
 		}
