@@ -141,6 +141,11 @@ fuzz: ## every fuzz target for FUZZTIME each
 sim: ## seeded simulation of disk, network, clocks and crashes: SEEDS of each scenario
 	go run ./test/sim -seeds $(SEEDS)
 
+.PHONY: sim-small
+sim-small: ## the same with small limits, so that a few logs meet what thousands do (ARGS="-replay n": one seed)
+	go run ./test/sim/small .cache/small
+	go run -overlay .cache/small/overlay.json ./test/sim -seeds $(SEEDS) $(ARGS)
+
 sim-replay: ## one seed of the simulation, twice, with its trace: SEED=n
 	go run ./test/sim -replay $(SEED)
 
