@@ -149,6 +149,27 @@ func (b *brokers) backlog(name, title, each string, args ...string) *record.Load
 		goal(record.Pass3Bytes))
 }
 
+// deepBacklog is read from the disk by consumers that go round full segments: each answer needs another one's index.
+func (b *brokers) deepBacklog() *record.Load {
+	amount := gigabytes(20)
+	measure := func(ctx context.Context, c *record.Experiment, _ *record.Load, v *record.Variant, round int) (
+		*record.Sample, error) {
+		p, err := b.begin(ctx, c, v, fmt.Sprintf("backlog-deep-%d", round))
+		defer discard(p.n)
+		if err != nil {
+			return nil, err
+		}
+		if _, err := p.run(ctx, "pile", "--max-bytes", amount); err != nil {
+			return nil, err
+		}
+		dropCache(ctx, c)
+		return p.run(ctx, "catch-up")
+	}
+	return alone(0, "backlog-deep", amount+" in 32 partitions from the start, four consumers",
+		"bin/loadgen run bench/scenarios/"+shortFile+" --only pile,catch-up", both, measure,
+		goal(record.CPUPerGB, 1.3), goal(record.Bytes))
+}
+
 // passes make the sample of a load that reads, three times.
 func (p *phases) passes(ctx context.Context, l *record.Load, only string, args ...string) (*record.Sample, error) {
 	p.s.Disturbed = ""

@@ -55,6 +55,10 @@ loads:
      in-flight: 16, batch: 64, warmup: 0s, duration: 10m, max-bytes: 1GB}
   - {name: gather, mode: consume, topic: scattered, topics: 2, from: start, fetch-bytes: 50MiB, partition-bytes: 1MiB,
      warmup: 0s, duration: 10m}
+  - {name: pile, mode: produce, topic: piled, create: true, partitions: 32, connections: 4, in-flight: 64, batch: 64,
+     warmup: 0s, duration: 20m, max-bytes: 20GB}
+  - {name: catch-up, mode: consume, topic: piled, consumers: 4, from: start, fetch-bytes: 50MiB, partition-bytes: 1MiB,
+     warmup: 0s, duration: 10m}
   - name: tail
     about: 64 MB of the newest again and again
     mode: consume
