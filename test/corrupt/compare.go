@@ -90,6 +90,9 @@ func (d *difference) log(p place, want, got *logPicture) {
 		if !bytes.Equal(b, want.batches[base]) {
 			d.say("%s: batch %d is not what it was", p, base)
 		}
+		if got.aborted[base] != want.aborted[base] {
+			d.say("%s: batch %d: aborted is %v", p, base, got.aborted[base])
+		}
 	}
 	for base, b := range want.batches {
 		after := base + int64(int32(binary.BigEndian.Uint32(b[23:]))) + 1

@@ -3,7 +3,7 @@
 // served, and nothing is lost without a word.
 //
 // It makes a few directories with the real program under load (several topics, all codecs,
-// groups, rolled segments; stopped cleanly, killed, killed again) and reads each once, over
+// groups, transactions, rolled segments; stopped cleanly, killed, killed again) and reads each once, over
 // the wire, into a picture. A round copies one of them, damages one file (a flipped bit,
 // several, a cut, a loss), starts the program on the copy and reads everything again.
 //

@@ -36,12 +36,13 @@ func foreign(data, to string) error {
 	return os.WriteFile(filepath.Join(to, ".kafka_cleanshutdown"), nil, 0o644)
 }
 
-// offsetsPartitions is how many __consumer_offsets has.
-const offsetsPartitions = 50
+// internalPartitions is how many the coordinators' topics have.
+const internalPartitions = 50
 
 // allPartitions makes the directories that nothing was written to: Kafka has them.
 func allPartitions(dir string) error {
-	all := append([]topic{{Topic: topicOf("__consumer_offsets", offsetsPartitions, nil)}}, topics...)
+	all := append([]topic{{Topic: topicOf("__consumer_offsets", internalPartitions, nil)},
+		{Topic: topicOf("__transaction_state", internalPartitions, nil)}}, topics...)
 	for _, t := range all {
 		some, err := filepath.Glob(filepath.Join(dir, t.Name+"-*", "partition.metadata"))
 		if err != nil || len(some) == 0 {

@@ -37,6 +37,7 @@ type logPicture struct {
 	start, end int64
 	batches    map[int64][]byte // by base offset, as they came
 	times      map[int64]string // timestamp asked for → offset and timestamp
+	aborted    map[int64]bool   // by base offset, of transacted only
 	failed     []int64          // offsets of which a fetch was answered with an error
 	refused    bool             // even its bounds were answered with an error
 }
@@ -116,7 +117,7 @@ func (r *reader) metadata() error {
 		for _, p := range t.Partitions {
 			r.failed(p.ErrorCode, "Metadata %s-%d", *t.Topic, p.Partition)
 			r.pic.logs[place{*t.Topic, p.Partition}] = &logPicture{
-				start: -1, end: -1, batches: map[int64][]byte{}, times: map[int64]string{},
+				start: -1, end: -1, batches: map[int64][]byte{}, times: map[int64]string{}, aborted: map[int64]bool{},
 			}
 		}
 	}

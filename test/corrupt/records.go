@@ -83,6 +83,9 @@ func (r *reader) fetch(p place, at int64) (b []byte, failed bool, err error) {
 	part := kmsg.NewFetchRequestTopicPartition()
 	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.partition, at, 1<<20
 	part.CurrentLeaderEpoch = -1
+	if p.topic == transacted.Name {
+		req.IsolationLevel, part.PartitionMaxBytes = 1, 1
+	}
 	t.Partitions = append(t.Partitions, part)
 	req.Topics = append(req.Topics, t)
 	for range 3 { // an answer without bytes may be one that ran out of time
@@ -101,6 +104,9 @@ func (r *reader) fetch(p place, at int64) (b []byte, failed bool, err error) {
 			return nil, true, nil
 		}
 		if len(x.RecordBatches) > 0 {
+			if p.topic == transacted.Name {
+				r.pic.logs[p].noteAborted(&x)
+			}
 			return x.RecordBatches, false, nil
 		}
 	}

@@ -133,13 +133,16 @@ func (m *maker) live(ctx context.Context, number, bursts int, clean bool) error 
 	cl := traffic.Dial(p.Addr)
 	defer cl.Close()
 	if number == 0 {
-		all := []traffic.Topic{topicOf("gone", 2, nil)} // it is deleted later
+		all := []traffic.Topic{transacted, topicOf("gone", 2, nil)} // that one is deleted later
 		for _, t := range topics {
 			all = append(all, t.Topic)
 		}
 		if err := traffic.Create(ctx, cl, all...); err != nil {
 			return err
 		}
+	}
+	if err := m.transact(ctx, p.Addr); err != nil {
+		return err
 	}
 	for i, t := range topics {
 		if err := m.fill(ctx, p.Addr, uint32(number*len(topics)+i), &t, bursts); err != nil {
@@ -266,7 +269,7 @@ func (m *maker) check() error {
 	if got := len(last.groups); got != len(groups) || last.groups["others"][place{"large", 0}] != "21/-1/life 2" {
 		return fmt.Errorf("without any damage: groups are %v", last.groups)
 	}
-	return nil
+	return checkAborted(last.logs[place{transacted.Name, 0}])
 }
 
 func (m *maker) replay(at checker.Place, l *logPicture) error {
