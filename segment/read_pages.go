@@ -68,7 +68,9 @@ func (rd *reader) pagesPay(x *segReads, w *readcache.Want) bool {
 		return rd.cache.ComesAgain(&x.cold, w.Pos)
 	}
 	little := w.Exact && w.Wish-w.Pos < rd.cache.BufSize()/4
-	return !little && rd.price.Pays(x.cold.WasRead(w.Pos))
+	// A file's first window lies in several extents (seg.wish): who begins hundreds would spend seconds on them.
+	again, first := x.cold.WasRead(w.Pos), w.Exact && w.Pos < rd.window
+	return !little && (again || !first) && rd.price.Pays(again)
 }
 
 // handToPages gives up the oldest chunks of a log as far as they are popular: their next reader brings them into the
