@@ -149,23 +149,23 @@ func (b *brokers) backlog(name, title, each string, args ...string) *record.Load
 		goal(record.Pass3Bytes))
 }
 
-// deepBacklog is read from the disk by consumers that go round full segments: each answer needs another one's index.
-func (b *brokers) deepBacklog() *record.Load {
-	amount := gigabytes(20)
+// deepBacklog is read from the disk by consumers that go round their partitions: each answer needs other indexes.
+func (b *brokers) deepBacklog(partitions string) *record.Load {
+	name, amount := "deep-"+partitions, gigabytes(20)
 	measure := func(ctx context.Context, c *record.Experiment, _ *record.Load, v *record.Variant, round int) (
 		*record.Sample, error) {
-		p, err := b.begin(ctx, c, v, fmt.Sprintf("backlog-deep-%d", round))
+		p, err := b.begin(ctx, c, v, fmt.Sprintf("%s-%d", name, round))
 		defer discard(p.n)
 		if err != nil {
 			return nil, err
 		}
-		if _, err := p.run(ctx, "pile", "--max-bytes", amount); err != nil {
+		if _, err := p.run(ctx, "pile", "--partitions", partitions, "--max-bytes", amount); err != nil {
 			return nil, err
 		}
 		dropCache(ctx, c)
 		return p.run(ctx, "catch-up")
 	}
-	return alone(0, "backlog-deep", amount+" in 32 partitions from the start, four consumers",
+	return alone(0, name, amount+" in "+partitions+" partitions from the start, four consumers",
 		"bin/loadgen run bench/scenarios/"+shortFile+" --only pile,catch-up", both, measure,
 		goal(record.CPUPerGB, 1.3), goal(record.Bytes))
 }
