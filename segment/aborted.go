@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"millrace/internal/invariant"
 	"millrace/protocol"
 	"millrace/segment/beside"
 	"millrace/segment/index"
@@ -31,8 +32,10 @@ func (l *Log) Aborted(from int64, bytes int, dst []Abort) []Abort {
 		to = int64(binary.BigEndian.Uint64(base[:]))
 	}
 	for g := l.segmentOf(from); g != nil; g = l.after(g) {
-		over := false
-		if dst, over, _ = g.side.Aborted(nil, from, to, dst); over { // those of batches in memory are, too
+		over, known := false, false
+		dst, over, known = g.side.Aborted(nil, from, to, dst)
+		invariant.Check(known) // those of batches in memory are, too
+		if over {
 			break
 		}
 	}

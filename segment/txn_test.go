@@ -137,7 +137,7 @@ func (w *txnWorld) check() (cold bool) {
 }
 
 // TestAborted: whoever reads what is committed is told of every aborted transaction in it, and of no
-// other, wherever batches and markers are: in memory, in files, in other segments, after crashes.
+// other, wherever batches and markers are: in memory, in files, in other segments, after crashes and mends.
 func TestAborted(t *testing.T) {
 	cold := 0
 	for seed := range uint64(40) {
@@ -156,6 +156,9 @@ func TestAborted(t *testing.T) {
 			case k < 5:
 				w.shards[0].checkpoint.first = true
 				w.settle()
+			case k == 5 && len(w.log(w.tp).segs) > 0:
+				segs := w.log(w.tp).segs
+				w.shards[0].rd.mendTimes(segs[w.rng.IntN(len(segs))], "crc")
 			case k < 20:
 				if w.check() {
 					cold++
@@ -279,6 +282,32 @@ func TestAbortSearchIsOvertaken(t *testing.T) {
 	got := w.await(s, id)
 	if w.take(s, got); len(want.Aborted) == 0 || !slices.Equal(got.Aborted, want.Aborted) {
 		t.Errorf("%v: %d aborted transactions, not %d", got.Code, len(got.Aborted), len(want.Aborted))
+	}
+	w.stop()
+}
+
+// The files beside a segment are made anew while its last batches are still in memory.
+func TestAbortedInMemoryAfterAMend(t *testing.T) {
+	w := newTxnWorld(t, 1)
+	l := w.log(w.tp)
+	s := homeOf(l)
+	s.mem.reuse.Most = 1 << 30
+	for range 300 {
+		w.add()
+		w.settle()
+	}
+	w.checkpoint()
+	s.o.Log = slog.New(slog.DiscardHandler)
+	for _, g := range l.segs {
+		s.rd.mendTimes(g, "crc")
+	}
+	if w.settle(); l.segs[0].mends == 0 {
+		t.Fatal("nothing was made anew")
+	}
+	for range 100 {
+		if w.check() {
+			t.Fatal("not in memory")
+		}
 	}
 	w.stop()
 }

@@ -47,10 +47,16 @@ type Loaded struct {
 
 // Mended takes over what Load wrote anew. False: it wrote nothing.
 func (f *Files) Mended(l *Loaded) bool {
-	if l.mended != nil {
-		*f = *l.mended
+	if l.mended == nil {
+		return false
 	}
-	return l.mended != nil
+	// Who reads batches that are in memory asks no file for aborted transactions.
+	keeps, cold := f.kept > 0, f.cold
+	*f = *l.mended
+	if f.cold = cold; keeps {
+		f.aborts, f.kept = l.Aborts.list, l.Aborts.list.Entries()
+	}
+	return true
 }
 
 // Damaged notes that .timeindex is. The next Load of a finished segment builds it anew; now says
