@@ -352,7 +352,9 @@ public class Compat {
             try (KafkaConsumer<byte[], byte[]> c = consumer(group)) {
                 c.subscribe(List.of(topic));
                 take(c, 40);
-                c.commitSync();
+                for (TopicPartition tp : c.assignment()) { // unnamed, those that await a new leader are left out
+                    c.commitSync(Map.of(tp, new OffsetAndMetadata(c.position(tp))));
+                }
                 equal(a.describeConsumerGroups(List.of(group)).all().get().get(group).members()
                         .size(), 1, "members of the group");
             }
