@@ -159,6 +159,9 @@ func (r *rig) lookups() {
 		if !ok || at < p.Begin || at >= p.End || checksum.Check(r.log.ID, p, r.bytes[p.Begin:p.End]) != "" {
 			r.t.Fatalf("the batch at %d is in %+v, %v", at, p, ok)
 		}
+		if pos != p.Begin && at-pos > 3*interval+3*9500 { // its piece has to be read anyway
+			r.t.Fatalf("the batch at %d of %+v is looked for at %d", at, p, pos)
+		}
 	}
 	r.times()
 }
