@@ -50,15 +50,7 @@ func newColdLog(t testing.TB, seed uint64, most int) *coldLog {
 }
 
 func (c *coldLog) append(v batch.View) {
-	l := c.rig.log(firstTP)
-	for i := 0; homeOf(l).Admit(len(v)) != Admitted; i++ {
-		if i > 5000 {
-			c.t.Fatal("never admitted")
-		}
-		c.turn()
-		c.perform(len(c.waiting))
-	}
-	homeOf(l).AppendLeader(l, v, 1, c.now.Wall)
+	c.put(c.rig.log(firstTP), v)
 	own := batch.View(bytes.Clone(v))
 	c.batches = append(c.batches, own)
 	for it := own.Records(own.RecordBytes()); it.Next(); {

@@ -21,11 +21,7 @@ func TestManyLogsInTurn(t *testing.T) {
 	r.open()
 	write := func(l *Log, size int) {
 		v := makeBatch(t, 4, size, r.now.Wall, 1)
-		for homeOf(l).Admit(len(v)) != Admitted {
-			r.turn()
-			r.perform(len(r.waiting))
-		}
-		homeOf(l).AppendLeader(l, v, 1, r.now.Wall)
+		r.put(l, v)
 		r.turn()
 		r.perform(len(r.waiting))
 	}

@@ -148,11 +148,7 @@ func TestBigEntries(t *testing.T) {
 	// An entry of which only some fragments became durable is dropped.
 	v := makeBatch(t, 1, 3<<20, r.now.Wall, 9)
 	s = homeOf(a)
-	for s.Admit(len(v)) != Admitted {
-		r.turn()
-		r.perform(len(r.waiting))
-	}
-	s.AppendLeader(a, v, 1, r.now.Wall)
+	r.put(a, v)
 	for range 3 {
 		r.turn()
 		r.perform(len(r.waiting))
@@ -184,11 +180,7 @@ func TestSmallPool(t *testing.T) {
 		p := int32(i % 3)
 		l := r.log(protocol.TopicPartition{Topic: topicID(1), Partition: p})
 		v := makeBatch(t, 1, 100_000, r.now.Wall, uint64(i))
-		for homeOf(l).Admit(len(v)) != Admitted {
-			r.turn()
-			r.perform(len(r.waiting))
-		}
-		homeOf(l).AppendLeader(l, v, 1, r.now.Wall)
+		r.put(l, v)
 		want[p] = append(want[p], v...)
 		r.turn()
 		r.perform(len(r.waiting))

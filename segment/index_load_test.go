@@ -11,42 +11,6 @@ import (
 	"millrace/segment/partdir"
 )
 
-// put appends a batch when there is room for it.
-func (r *rig) put(l *Log, v batch.View) {
-	r.t.Helper()
-	for turns := 0; homeOf(l).Admit(len(v)) != Admitted; turns++ {
-		if r.turn(); turns > 5000 {
-			r.t.Fatal("never admitted")
-		}
-		r.perform(len(r.waiting))
-	}
-	homeOf(l).AppendLeader(l, v, 1, r.now.Wall)
-}
-
-// checkpoint makes one of all that is appended.
-func (r *rig) checkpoint() {
-	r.settle()
-	r.shards[0].checkpoint.first = true
-	r.settle()
-}
-
-// holdBack turns until a job of a kind is wanted, and takes it out of what waits.
-func (r *rig) holdBack(kind jobKind) effect {
-	r.t.Helper()
-	for range 1000 {
-		r.turn()
-		for i, e := range r.waiting {
-			if e.job != nil && r.shards[e.core].jobs.At(e.job.ID).kind == kind {
-				r.waiting = append(r.waiting[:i], r.waiting[i+1:]...)
-				return e
-			}
-		}
-		r.perform(len(r.waiting))
-	}
-	r.t.Fatal("no such job")
-	return effect{}
-}
-
 // A segment is read, or begins to be, and then grows. What came later is found as quickly and checked as well: a
 // batch's CRC does not cover its leader epoch.
 func TestTablesFollowTheirSegment(t *testing.T) {

@@ -374,6 +374,42 @@ func makeProducerBatch(t testing.TB, count, size int, ts int64, fill uint64, pid
 	return bytes.Clone(v)
 }
 
+// put appends a batch when there is room for it.
+func (r *rig) put(l *Log, v batch.View) {
+	r.t.Helper()
+	for turns := 0; homeOf(l).Admit(len(v)) != Admitted; turns++ {
+		if r.turn(); turns > 5000 {
+			r.t.Fatal("never admitted")
+		}
+		r.perform(len(r.waiting))
+	}
+	homeOf(l).AppendLeader(l, v, 1, r.now.Wall)
+}
+
+// checkpoint makes one of all that is appended.
+func (r *rig) checkpoint() {
+	r.settle()
+	r.shards[0].checkpoint.first = true
+	r.settle()
+}
+
+// holdBack turns until a job of a kind is wanted, and takes it out of what waits.
+func (r *rig) holdBack(kind jobKind) effect {
+	r.t.Helper()
+	for range 1000 {
+		r.turn()
+		for i, e := range r.waiting {
+			if e.job != nil && r.shards[e.core].jobs.At(e.job.ID).kind == kind {
+				r.waiting = append(r.waiting[:i], r.waiting[i+1:]...)
+				return e
+			}
+		}
+		r.perform(len(r.waiting))
+	}
+	r.t.Fatal("no such job")
+	return effect{}
+}
+
 // readAll reads [from, to) through Locate and Read, as the engine would.
 func (r *rig) readAll(l *Log, from, to int64, max int) []byte {
 	r.t.Helper()

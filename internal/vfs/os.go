@@ -97,7 +97,7 @@ func (osFS) List(dir string) ([]string, error) {
 
 // Uncache is advice: a failure is of no consequence.
 func (osFS) Uncache(name string) {
-	if fd, err := unix.Open(name, unix.O_RDONLY|unix.O_CLOEXEC, 0); err == nil {
+	if fd, err := openFd(name, unix.O_RDONLY|unix.O_CLOEXEC); err == nil {
 		_ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED)
 		_ = unix.Close(fd)
 	}

@@ -72,15 +72,15 @@ func within(x *index.Aborts, n int, from, to int64, dst []index.Abort) (_ []inde
 	return dst, false
 }
 
-// ErrAbortsLost says that nobody can tell which batches of a segment were aborted.
-var ErrAbortsLost = errors.New("segment: the log that they could be found in is damaged, too")
+// errAbortsLost says that nobody can tell which batches of a segment were aborted.
+var errAbortsLost = errors.New("segment: the log that they could be found in is damaged, too")
 
 // Aborts reads .txnindex. What is damaged or lost is made anew in memory; rule says why.
 func (r *Reader) Aborts(files vfs.FS) (x Aborts, rule string, err error) {
 	if x.list, rule, err = r.readAborts(files); rule != "" {
 		damaged := false
 		if x.list, damaged, err = r.findAborts(files); damaged && int64(x.list.Entries()) < r.filed.aborts {
-			return Aborts{}, rule, ErrAbortsLost
+			return Aborts{}, rule, errAbortsLost
 		}
 	}
 	x.covers = r.filed.aborts

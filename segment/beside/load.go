@@ -86,7 +86,7 @@ func (r *Reader) Load(owners *partdir.Owners, files vfs.FS) (l Loaded) {
 			l.broken(&r.place, partdir.Aborts, 0, rule)
 		}
 	}
-	if errors.Is(l.Err, ErrAbortsLost) { // that is for those to hear who ask for them; and no file may say otherwise
+	if errors.Is(l.Err, errAbortsLost) { // that is for those to hear who ask for them; and no file may say otherwise
 		l.Err, r.whole = nil, false
 	}
 	if l.Err == nil && (len(l.Broken) > 0 || r.Rebuilds()) {
