@@ -280,12 +280,24 @@ func (n *node) ended() bool {
 	return !slices.ContainsFunc(n.broker.Cores(), func(c *engine.Core) bool { return !c.Ended() })
 }
 
+// awaitSync waits until all replicas are in sync under load. Slow events are the last fault to end: one of them can
+// outlast replica.lag.time.max.ms, and a follower whose journal is full rightly falls out of sync behind it.
+func (c *clusterRun) awaitSync() {
+	inSync := func() bool { return c.allActive() && c.unsettled(false) == "" }
+	if c.runFor(healPatience/2, inSync) {
+		return
+	}
+	for _, n := range c.nodes {
+		n.w.Pace.Slow = 0
+	}
+	c.check(c.runFor(healPatience/2, inSync), "under load, after the faults: %s", c.unsettled(false))
+}
+
 // finish ends the faults, then the clients, compares all replicas, and stops the brokers.
 func (c *clusterRun) finish() {
 	c.healing = true
 	c.runFor(faultMost, never)
-	c.check(c.runFor(healPatience, func() bool { return c.allActive() && c.unsettled(false) == "" }),
-		"under load, after the faults: %s", c.unsettled(false))
+	c.awaitSync()
 	c.drainShares()
 	for _, g := range c.groups {
 		g.await()
