@@ -35,9 +35,10 @@ type Buf struct {
 
 // File is what is in memory of one file: buffers by position, and what was.
 type File struct {
-	bufs []*Buf
-	past []past // by pieces of pastPiece
-	read int64  // when a reader last got some of it, by Cache.loaded
+	bufs    []*Buf // they may overlap
+	longest int64  // bytes that one of them ever had
+	past    []past // by pieces of pastPiece
+	read    int64  // when a reader last got some of it, by Cache.loaded
 }
 
 // past is what is known of a piece that was read into memory.
@@ -117,7 +118,18 @@ func (f *File) after(pos int64) int {
 	return sort.Search(len(f.bufs), func(i int) bool { return f.bufs[i].pos > pos })
 }
 
+// near are the buffers that begin below to, and may reach beyond from. A file has hundreds of windows.
+func (f *File) near(from, to int64) []*Buf {
+	end := f.after(to - 1)
+	i := end
+	for i > 0 && f.bufs[i-1].pos+f.longest > from {
+		i--
+	}
+	return f.bufs[i:end]
+}
+
 func (f *File) insert(b *Buf) {
+	f.longest = max(f.longest, b.end-b.pos)
 	i := f.after(b.pos)
 	f.bufs = append(f.bufs, nil)
 	copy(f.bufs[i+1:], f.bufs[i:])
@@ -135,8 +147,8 @@ func (f *File) remove(b *Buf) {
 
 // At is the buffer for a position, though the bytes may yet have to come. nil: none.
 func (f *File) At(pos int64) *Buf {
-	for _, b := range f.bufs {
-		if b.pos <= pos && pos < b.end {
+	for _, b := range f.near(pos, pos+1) {
+		if pos < b.end {
 			return b
 		}
 	}
@@ -155,8 +167,8 @@ func (f *File) Busy() bool {
 
 // Pin keeps the buffers that have bytes of [from, to) until Unpin. It appends them to dst.
 func (f *File) Pin(dst []*Buf, from, to int64) []*Buf {
-	for _, x := range f.bufs {
-		if x.pos < to && x.end > from {
+	for _, x := range f.near(from, to) {
+		if x.end > from {
 			dst = append(dst, x.Pin())
 		}
 	}

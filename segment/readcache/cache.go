@@ -1,6 +1,8 @@
 package readcache
 
 import (
+	"math"
+
 	"millrace/internal/arena"
 	"millrace/internal/clock"
 	"millrace/internal/list"
@@ -18,6 +20,8 @@ const (
 	lackedFades = 256
 	// leastBuf is the largest size of a buffer when memory is small.
 	leastBuf = 64 << 10
+	// fewBufs are looked at to make room for a read: with thousands of logs thousands wait for the disk.
+	fewBufs = 64
 	// block is what O_DIRECT wants positions and lengths to be a multiple of.
 	block = arena.MinSize
 )
@@ -103,7 +107,7 @@ func (c *Cache) enter(v Buf) *Buf {
 // memory is for a new buffer: older ones give way, then what else the core can do without.
 func (c *Cache) memory(n int, begun bool) *arena.Buf {
 	most := c.most()
-	for c.bytes > 0 && c.bytes+int64(arena.SizeFor(n)) > most && c.Evict() {
+	for c.bytes > 0 && c.bytes+int64(arena.SizeFor(n)) > most && c.evictAmong(fewBufs) {
 	}
 	if !begun && c.bytes > 0 && c.bytes+int64(n) > 2*most { // I3
 		return nil // the rest is in use
@@ -146,11 +150,19 @@ func (c *Cache) Crowded(readers int) bool {
 func (c *Cache) MayReadAhead() bool { return c.ahead+c.BufSize() <= c.most()/2 }
 
 // Evict gives up the buffer that was not used for longest. False: all are in use.
-func (c *Cache) Evict() bool {
-	for b := c.use.First(); b != nil; b = b.use.Next() {
+func (c *Cache) Evict() bool { return c.evictAmong(math.MaxInt) }
+
+// evictAmong looks at so many buffers. Those in use count as used now, or the next search would meet them again.
+func (c *Cache) evictAmong(n int) bool {
+	first := c.use.First()
+	for b := first; b != nil && n > 0; n-- {
 		if !b.filling && b.pins == 0 {
 			c.drop(b)
 			return true
+		}
+		c.use.Renew(b, &b.use)
+		if b = c.use.First(); b == first {
+			break
 		}
 	}
 	return false
