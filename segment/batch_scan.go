@@ -19,6 +19,8 @@ type batchScan struct {
 	tail int64 // positions from here on are in the tail,
 	abs  int64 // at position + abs there
 
+	walkTo int64 // nothing before this position can be skipped
+
 	// The window: bytes from position at on, and what they lie in.
 	at   int64
 	b    []byte
@@ -156,6 +158,7 @@ func (w *batchScan) look(pos, next int64) (h batchAt, ok bool) {
 	}
 	v := w.header(pos)
 	h.size = v.WholeSize()
+	w.prefetch(h.size)
 	h.base, h.after, h.newest = v.BaseOffset(), v.NextOffset(), v.MaxTimestamp()
 	switch {
 	case v.Magic() != batch.Magic2:
@@ -181,6 +184,42 @@ func (w *batchScan) take(h *batchAt, exact bool) bool {
 	h.unit, h.need = h.pos, h.pos+h.size
 	h.missing = w.missing(h.pos, h.need)
 	return h.missing < 0
+}
+
+// skip goes from the batch at pos, which follows the offset next, to the end of as many pieces as are checked and lie
+// within a position and an offset. No header of theirs is looked at: each would miss the processor's cache, and
+// a GB of batches of one record has millions.
+func (w *batchScan) skip(pos, next, end, limit int64) (int64, int64) {
+	for pos >= w.walkTo && pos < w.seg.size {
+		p, known := w.piece(pos)
+		switch {
+		case !known:
+			w.walkTo = pos + checksum.PieceBytes
+		case p.End > end || p.Next > limit || w.missing(pos, p.End) >= 0:
+			w.walkTo = p.End
+		case w.unchecked(pos, p.End):
+			return pos, next // its first batch has it checked
+		default:
+			w.rd.budget.Work -= walkWork
+			pos, next = p.End, p.Next
+		}
+	}
+	return pos, next
+}
+
+// From one batch below smallBatch to the next, the processor's own prefetch is too late.
+const smallBatch, prefetchAhead = 1 << 10, 4 << 10
+
+// prefetch asks for as many bytes further on as the batch has that the window begins with.
+func (w *batchScan) prefetch(size int64) {
+	if 0 < size && size < smallBatch && len(w.b) >= prefetchAhead+smallBatch {
+		bulk.Expect(w.b[prefetchAhead:], int(size))
+	}
+}
+
+// piece is the one that holds a position. False: it has no sum.
+func (w *batchScan) piece(pos int64) (checksum.Piece, bool) {
+	return w.seg.side.Piece(w.read.loaded, pos, w.seg.size, w.seg.end)
 }
 
 // unchecked says that some of [pos, end) is, as far as that is in memory. A batch may lie in several buffers, and each
@@ -213,7 +252,7 @@ func (w *batchScan) setChecked(pos, end int64) {
 // against its own: Kafka's CRC leaves out the offset, and where a batch belongs. So a reader of
 // one batch pays for a piece of 64 KiB; the next ones get the rest of it for nothing.
 func (w *batchScan) check(h *batchAt) bool {
-	p, known := w.seg.side.Piece(w.read.loaded, h.pos, w.seg.size, w.seg.end)
+	p, known := w.piece(h.pos)
 	if !known {
 		p = checksum.Piece{Begin: h.pos, End: h.pos + h.size}
 	}
@@ -236,6 +275,7 @@ func (w *batchScan) check(h *batchAt) bool {
 			h.rule = "length"
 			return false
 		}
+		w.prefetch(size)
 		met = met || pos == h.pos
 		run.Batch(v)
 		if pos < w.tail && w.crc(pos+batchFirst, size-batchFirst) != v.CRC() {

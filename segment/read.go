@@ -11,6 +11,7 @@ import (
 	"millrace/internal/queue"
 	"millrace/internal/vfs"
 	"millrace/protocol"
+	"millrace/segment/checksum"
 	"millrace/segment/manifest"
 	"millrace/segment/partdir"
 	"millrace/segment/readcache"
@@ -121,14 +122,14 @@ type hint struct {
 }
 
 const (
-	// readSlack is added to a read that begins at an index entry: the batch may
-	// begin up to so much later.
-	readSlack = 8 << 10
+	// An answer of small batches ends with a piece if that leaves it short by no more than this part: then neither it
+	// nor the next has to walk over hundreds of them.
+	shortBy = 8
 	// retryMemory is how soon a read asks again for memory.
 	retryMemory = time.Millisecond
 	// needyTries of those who want memory are refused it in a turn: the others would hardly fare better.
 	needyTries = 4
-	// walkWork is what walking over a batch counts, in bytes that are checked.
+	// walkWork is what walking over a batch, or skipping a piece, counts, in bytes that are checked.
 	walkWork = 64
 )
 
@@ -320,7 +321,7 @@ func (rd *reader) hint(g *seg, offset int64) *hint {
 
 // scan goes from r.pos on over whatever is in memory, checks it, and answers with
 // what was asked for; or wants what is missing. It begins anew each time that bytes have come:
-// what was checked before costs only a look at each header then.
+// what was checked before costs only a look at each piece then.
 func (rd *reader) scan(r *reading) outcome {
 	w, g, budget := &rd.scanner, r.seg, &rd.budget
 	w.begin(rd, r.log, g)
@@ -362,7 +363,13 @@ func (rd *reader) scan(r *reading) outcome {
 				first = p
 			}
 		}
-		p += h.size
+		if p += h.size; first >= 0 && p >= w.walkTo {
+			end := first + int64(r.max)
+			p, next = w.skip(p, next, end, r.limit)
+			if h.size < smallBatch && w.walkTo > end && end-p < int64(r.max)/shortBy {
+				break
+			}
+		}
 	}
 	if first >= 0 {
 		return rd.readFound(r, first, p, next)
@@ -438,18 +445,16 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 // wish is up to where bytes are worth reading for an answer that begins at from. Among many readings that is no more
 // than this answer can have and one read brings, in whole pieces, since only those can be checked.
 func (rd *reader) wish(r *reading, from int64) int64 {
-	g, end := r.seg, from+int64(r.max)+readSlack
+	g, end := r.seg, from+int64(r.max)
 	switch {
 	case !r.crowded && r.steady:
 		return g.size
-	case !r.crowded:
-		return end
+	case !r.crowded: // the answer may begin at the end of the first piece, and end at the begin of the last
+		return end + 2*checksum.PieceBytes
 	}
 	end = min(end, floor(from)+min(int64(rd.budget.Slice), rd.cache.BufSize()))
-	if end < g.size {
-		if p, known := g.side.Piece(rd.of(g).loaded, end, g.size, g.end); known {
-			return p.Begin
-		}
+	if p, known := rd.scanner.piece(end); known {
+		return p.Begin
 	}
 	return end
 }
