@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"millrace/internal/queue"
 	"millrace/protocol"
 	"millrace/protocol/batch"
 )
@@ -14,6 +15,19 @@ type finding struct {
 	end  int64 // of the log when it began
 	base int64 // of the segment whose time index was asked, −1: none
 }
+
+// findings are those of a core.
+type findings struct {
+	running int
+	waiting queue.Queue[*finding]
+}
+
+const (
+	// findsAtOnce bounds what they take of the heap: each may have a copy of a batch, and one request names thousands.
+	findsAtOnce = 64
+	// A plain batch of up to findInPlace bytes is looked into by the core, for less than a copy and a job would cost.
+	findInPlace = 64 << 10
+)
 
 // findResult is what the find job answers.
 type findResult struct {
@@ -30,7 +44,7 @@ type findResult struct {
 func (rd *reader) findTime(l *Log, ts int64) (id uint32) {
 	rd.lastID++
 	f := &finding{id: rd.lastID, log: l, ts: ts, end: l.marks.End, base: -1}
-	rd.findFrom(f)
+	rd.beginFinding(f)
 	return f.id
 }
 
@@ -46,11 +60,19 @@ func (rd *reader) findMaxTime(l *Log) (id uint32) {
 		}
 	}
 	if best == nil {
-		rd.findAnswer(f, findResult{})
-		return f.id
+		f.from = f.end
 	}
-	rd.findFrom(f)
+	rd.beginFinding(f)
 	return f.id
+}
+
+func (rd *reader) beginFinding(f *finding) {
+	if rd.finds.running == findsAtOnce {
+		rd.finds.waiting.Push(f)
+		return
+	}
+	rd.finds.running++
+	rd.findFrom(f)
 }
 
 // findIn begins in the segment that has such a record: by the time index where it
@@ -75,6 +97,7 @@ func (rd *reader) findIn(f *finding, g *seg) {
 // findFrom looks at the batches from f.from on.
 func (rd *reader) findFrom(f *finding) {
 	rd.newReading(f.log, f.from, f.end, 0).find = f
+	rd.more = true
 }
 
 // findPlace says where a search goes on: in the first segment from f.from on that has
@@ -109,15 +132,23 @@ func (rd *reader) findPlace(r *reading) bool {
 	return true
 }
 
-// looksInto leaves the batch that may have the record to a job. False: it has none.
+// looksInto searches the batch that may have the record, or leaves that to a job. False: it has none.
 func (rd *reader) looksInto(r *reading, h *batchAt) bool {
 	f := r.find
 	f.from = h.after
 	if h.newest < f.ts {
 		return false
 	}
-	own := batch.View(rd.scanner.copy(nil, h.pos, h.pos+h.size))
-	ts, start := f.ts, f.log.marks.Start
+	rd.budget.Work -= int(h.size)
+	ts, start, end := f.ts, f.log.marks.Start, h.pos+h.size
+	v := batch.View(rd.scanner.upTo(h.pos, end))
+	if int64(len(v)) == h.size && h.size <= findInPlace && v.Codec() == batch.None {
+		res := findRecord(v, ts, start)
+		rd.freeReading(r)
+		rd.found(f, res)
+		return true
+	}
+	own := batch.View(rd.scanner.copy(make([]byte, 0, h.size), h.pos, end))
 	rd.freeReading(r)
 	rd.job(jobFind, f, func() any { return findRecord(own, ts, start) })
 	return true
@@ -168,4 +199,7 @@ func (rd *reader) findAnswer(f *finding, res findResult) {
 		r.Offset, r.Time, r.Epoch = res.offset, res.time, res.epoch
 	}
 	rd.results = append(rd.results, r)
+	if rd.finds.running--; rd.finds.waiting.Len() > 0 {
+		rd.beginFinding(rd.finds.waiting.Pop())
+	}
 }

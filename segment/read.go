@@ -45,6 +45,7 @@ type reader struct {
 	hints         [256]hint
 	segs          map[*seg]*segReads
 	tables        tableCache
+	finds         findings
 
 	cache  readcache.Cache
 	budget readcache.Budget
@@ -302,6 +303,8 @@ func (rd *reader) locate(r *reading) bool {
 	// The index names a batch before the one that is wanted. If a piece ends between, that one need not be read.
 	if p, known := g.side.Piece(rd.of(g).loaded, pos, g.size, g.end); known && p.Next <= r.from && p.End < g.size {
 		pos, exact = p.End, true
+	} else if known && r.find != nil { // in one read
+		pos, exact = p.Begin, true
 	}
 	r.pos, r.exact = pos, exact
 	return true
@@ -447,6 +450,9 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 func (rd *reader) wish(r *reading, from int64) int64 {
 	g, end := r.seg, from+int64(r.max)
 	switch {
+	case r.find != nil: // as a rule it ends in the piece where it begins
+		p, _ := rd.scanner.piece(from)
+		return max(p.End, from+checksum.PieceBytes)
 	case !r.crowded && r.steady:
 		return g.size
 	case !r.crowded: // the answer may begin at the end of the first piece, and end at the begin of the last

@@ -160,6 +160,11 @@ func (rd *reader) reads(l *Log) bool {
 			}
 		}
 	}
+	for i := range rd.finds.waiting.Len() {
+		if (*rd.finds.waiting.At(i)).log == l {
+			return true
+		}
+	}
 	for _, g := range l.segs {
 		if x := rd.segs[g]; x != nil && (len(x.waiting) > 0 || x.cold.Busy()) {
 			return true

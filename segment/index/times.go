@@ -95,6 +95,19 @@ func (x *Times) Lookup(ts int64) (time, offset int64) {
 	return x.At(i - 1)
 }
 
+// Reached is the offset of the first entry with at least that time, math.MaxInt64 if there is none.
+func (x *Times) Reached(ts int64) (offset int64) {
+	i := sort.Search(x.Entries(), func(i int) bool {
+		at, _ := x.At(i)
+		return at >= ts
+	})
+	if i == x.Entries() {
+		return math.MaxInt64
+	}
+	_, offset = x.At(i)
+	return offset
+}
+
 // TruncateTo keeps the entries below offset.
 func (x *Times) TruncateTo(offset int64) {
 	i := sort.Search(x.Entries(), func(i int) bool {
