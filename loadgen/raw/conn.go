@@ -220,7 +220,11 @@ func (c *conn) room() {
 		c.head = 0
 		return
 	}
-	c.in = append(c.in, make([]byte, len(c.in))...)
+	// In few steps, and not by append, which touches it all: where a hypervisor gives memory lazily, that takes seconds
+	// of the measurement.
+	grown := make([]byte, 4*len(c.in))
+	copy(grown, c.in)
+	c.in = grown
 }
 
 // frame takes the next whole frame: correlation id and what follows it. The bytes are valid
