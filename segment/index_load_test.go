@@ -8,6 +8,7 @@ import (
 	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/protocol/batch"
+	"millrace/segment/checksum"
 	"millrace/segment/partdir"
 )
 
@@ -15,7 +16,7 @@ import (
 // batch's CRC does not cover its leader epoch.
 func TestTablesFollowTheirSegment(t *testing.T) {
 	const epochAt = 12
-	for _, loading := range []bool{false, true} {
+	for _, k := range []struct{ loading, damaged bool }{{}, {loading: true}, {damaged: true}, {true, true}} {
 		r := newRig(t, 0)
 		r.o.CacheBytes = 1
 		r.topic(1, 1, DefaultConfig())
@@ -27,9 +28,12 @@ func TestTablesFollowTheirSegment(t *testing.T) {
 			}
 			r.checkpoint()
 		}
-		grow(500)
+		grow(40 * (checksum.PieceBytes/len(v) + 1)) // a piece ends behind the last block that is written
+		if k.damaged {
+			r.flip(l.active().path(partdir.Sums), checksum.HeaderSize)
+		}
 		id := s.Read(l, 0, 1, 1, false)
-		if loading {
+		if k.loading {
 			load := r.holdBack(jobIndex)
 			grow(1000)
 			r.waiting = append(r.waiting, load)

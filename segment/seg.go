@@ -152,7 +152,7 @@ func (g *seg) extent() beside.Log {
 // does not write.
 func (g *seg) sideReader() beside.Reader {
 	log, t := g.extent(), &g.log.tail
-	if g.written < g.size && g.side.HasAborts() {
+	if g.written < g.size {
 		for _, c := range t.live() {
 			if at := g.written - c.pos; c.seg == g && at >= 0 && at < int64(c.n) {
 				log.Rest = slices.Clone(c.mem[at:min(at+block, int64(c.n))])

@@ -45,7 +45,7 @@ type Log struct {
 	Size     int64  // bytes of batches
 	End      int64  // offset after its last record
 	Written  int64  // bytes of batches that are in the file
-	Rest     []byte // a block of what follows them, where markers may be looked for
+	Rest     []byte // a block of what follows them: the files may tell of it
 	Interval int64  // index.interval.bytes
 	Sealed   bool   // it is not appended to any more,
 	Finished bool   // and is wholly in its file

@@ -186,7 +186,8 @@ func (r *Reader) rebuild(owners *partdir.Owners, files vfs.FS, l *Loaded) error 
 	defer in.Close()
 	f := New(r.log.ID)
 	f.aborts = l.Aborts.list
-	valid, err := walk.Log(in, name, r.log.Base, r.log.Written, func(v batch.View, pos int64) error {
+	all := walk.Joined{File: in, Border: r.log.Written, Part: r.log.Rest}
+	valid, err := walk.Log(&all, name, r.log.Base, all.Size(), func(v batch.View, pos int64) error {
 		f.Append(v, pos, r.log.Interval)
 		return nil
 	})
