@@ -197,7 +197,8 @@ func (s *Set) atRest(r *Replica) bool {
 	s.core.Publish(r, r.Leader.High())
 	s.wish(r)
 	for _, f := range r.feeds {
-		if f.throttle(); f.next < end || f.start < r.Log.Marks().Start {
+		m := r.Log.Marks() // a throttle may have held back any of the three
+		if f.throttle(); f.next < end || f.start < m.Start || f.high < m.High {
 			f.enqueue()
 		}
 	}
