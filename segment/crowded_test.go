@@ -68,24 +68,3 @@ func TestManyLogsInTurn(t *testing.T) {
 	r.settle()
 	r.stop()
 }
-
-// A segment of a few KB is not worth a huge page.
-func TestSmallSegmentsAreNotMapped(t *testing.T) {
-	for size, mapped := range map[int64]bool{20_000: false, 100_000: true} {
-		r := newRig(t, 0)
-		r.o.PageWindow = 128 << 10
-		cfg := DefaultConfig()
-		cfg.SegmentBytes = size
-		r.topic(1, 1, cfg)
-		r.open()
-		want := r.fill(100, 5000)
-		r.stop()
-		r.open()
-		l := r.log(firstTP)
-		got := r.readAll(l, 0, l.Marks().End, 1<<20)
-		if files := homeOf(l).rd.pageFiles; !slices.Equal(got, want) || files > 0 != mapped {
-			t.Errorf("segments of %d: %d bytes of %d, %d files are mapped", size, len(got), len(want), files)
-		}
-		r.stop()
-	}
-}

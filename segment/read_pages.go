@@ -21,8 +21,6 @@ type filePages struct {
 const (
 	// mappedShare: a quarter as many files may be mapped as may be open.
 	mappedShare = 4
-	// A file fills this part of a window at least: the kernel takes a huge page for any, and clears the rest.
-	leastFilled = 4
 	// mostLost is how often in a row the kernel may take a window back before its file is read by
 	// O_DIRECT: memory is too short for more.
 	mostLost = 3
@@ -46,7 +44,7 @@ func (rd *reader) usePages(g *seg, x *segReads, w *readcache.Want) bool {
 	if !g.finished() {
 		limit = w.Limit - w.Limit%rd.window
 	}
-	if x.direct || g.preparing || w.Pos >= limit || limit < rd.window/leastFilled || !rd.pagesPay(x, w) {
+	if x.direct || g.preparing || w.Pos >= limit || !rd.pagesPay(x, w) {
 		return false
 	}
 	if x.pages == nil {
