@@ -87,20 +87,19 @@ func (x *Times) At(i int) (ts, offset int64) {
 // Lookup is the largest entry ≤ ts, or (NoTime, base): where to begin looking for the
 // first record with timestamp ≥ ts. Batches before the one that the entry names are
 // all older than it, so none of them can have that record.
-func (x *Times) Lookup(ts int64) (time, offset int64) {
-	i := sort.Search(x.Entries(), func(i int) bool {
+func (x *Times) Lookup(ts int64) (time, offset int64) { return x.At(x.upTo(ts) - 1) }
+
+// upTo is how many entries have at most that time.
+func (x *Times) upTo(ts int64) int {
+	return sort.Search(x.Entries(), func(i int) bool {
 		at, _ := timeEntry(x.buf, i*TimeEntrySize)
 		return at > ts
 	})
-	return x.At(i - 1)
 }
 
 // Reached is the offset of the first entry with at least that time, math.MaxInt64 if there is none.
 func (x *Times) Reached(ts int64) (offset int64) {
-	i := sort.Search(x.Entries(), func(i int) bool {
-		at, _ := x.At(i)
-		return at >= ts
-	})
+	i := x.upTo(ts - 1)
 	if i == x.Entries() {
 		return math.MaxInt64
 	}
