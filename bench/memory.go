@@ -67,6 +67,20 @@ func (b *brokers) begin(ctx context.Context, c *record.Experiment, v *record.Var
 	return p, n.DeleteTopic(ctx, "warm")
 }
 
+// afresh measures each round on a new broker, which is discarded afterwards.
+func (b *brokers) afresh(name string, measure func(context.Context, *phases, *record.Load) (*record.Sample, error),
+) func(context.Context, *record.Experiment, *record.Load, *record.Variant, int) (*record.Sample, error) {
+	return func(ctx context.Context, c *record.Experiment, l *record.Load, v *record.Variant, round int) (
+		*record.Sample, error) {
+		p, err := b.begin(ctx, c, v, fmt.Sprintf("%s-%d", name, round))
+		defer discard(p.n)
+		if err != nil {
+			return nil, err
+		}
+		return measure(ctx, p, l)
+	}
+}
+
 // run puts a load on it when the disks are at rest.
 func (p *phases) run(ctx context.Context, only string, args ...string) (*record.Sample, error) {
 	workspace.Rest(ctx, p.c.Settle, p.c.Patience)
@@ -130,19 +144,13 @@ func (b *brokers) readThrice(ctx context.Context, c *record.Experiment, l *recor
 
 // backlog: what lies in two topics of so many partitions each is read three times, from the disk at first.
 func (b *brokers) backlog(name, title, each string, args ...string) *record.Load {
-	measure := func(ctx context.Context, c *record.Experiment, l *record.Load, v *record.Variant, round int) (
-		*record.Sample, error) {
-		p, err := b.begin(ctx, c, v, fmt.Sprintf("%s-%d", name, round))
-		defer discard(p.n)
-		if err != nil {
-			return nil, err
-		}
+	measure := b.afresh(name, func(ctx context.Context, p *phases, l *record.Load) (*record.Sample, error) {
 		if _, err := p.run(ctx, "scatter", "--partitions", each); err != nil {
 			return nil, err
 		}
-		dropCache(ctx, c)
+		dropCache(ctx, p.c)
 		return p.passes(ctx, l, "gather", args...)
-	}
+	})
 	return alone(0, name, "1 GB in "+title+" from the start, three times",
 		"bin/loadgen run bench/scenarios/"+shortFile+" --only scatter,gather", both, measure, goal(record.Pass1Cost),
 		goal(record.Pass2Cost), goal(record.Pass3Cost), goal(record.Pass1Bytes), goal(record.Pass2Bytes),
@@ -152,22 +160,31 @@ func (b *brokers) backlog(name, title, each string, args ...string) *record.Load
 // deepBacklog is read from the disk by consumers that go round their partitions: each answer needs other indexes.
 func (b *brokers) deepBacklog(partitions string) *record.Load {
 	name, amount := "deep-"+partitions, gigabytes(20)
-	measure := func(ctx context.Context, c *record.Experiment, _ *record.Load, v *record.Variant, round int) (
-		*record.Sample, error) {
-		p, err := b.begin(ctx, c, v, fmt.Sprintf("%s-%d", name, round))
-		defer discard(p.n)
-		if err != nil {
-			return nil, err
-		}
+	measure := b.afresh(name, func(ctx context.Context, p *phases, _ *record.Load) (*record.Sample, error) {
 		if _, err := p.run(ctx, "pile", "--partitions", partitions, "--max-bytes", amount); err != nil {
 			return nil, err
 		}
-		dropCache(ctx, c)
+		dropCache(ctx, p.c)
 		return p.run(ctx, "catch-up")
-	}
+	})
 	return alone(0, name, amount+" in "+partitions+" partitions from the start, four consumers",
 		"bin/loadgen run bench/scenarios/"+shortFile+" --only pile,catch-up", both, measure,
 		goal(record.CPUPerGB, 1.3), goal(record.Bytes))
+}
+
+// smallBatches is old data as producers leave it that do not linger, read again once it is in the page cache.
+func (b *brokers) smallBatches() *record.Load {
+	measure := b.afresh("small", func(ctx context.Context, p *phases, _ *record.Load) (*record.Sample, error) {
+		for _, load := range []string{"trickle", "reread"} {
+			if _, err := p.run(ctx, load); err != nil {
+				return nil, err
+			}
+		}
+		return p.run(ctx, "reread")
+	})
+	return alone(0, "small-batches", "400 MB in batches of one record, again and again, four consumers",
+		"bin/loadgen run bench/scenarios/"+shortFile+" --only trickle,reread", both, measure,
+		goal(record.CPUPerGB, 1.05), goal(record.Bytes, 1))
 }
 
 // passes make the sample of a load that reads, three times.

@@ -50,6 +50,9 @@ loads:
   - {name: memory, mode: produce, topic: memory, create: true, connections: 4, in-flight: 4, batch: 512, size: 1024,
      warmup: 0s, duration: 10m, max-bytes: 10GB}
   - {name: pass, mode: consume, topic: memory, consumers: 4, from: start, warmup: 0s, duration: 10m}
+  - {name: trickle, mode: produce, topic: trickled, create: true, connections: 16, in-flight: 64, batch: 1, size: 200,
+     warmup: 0s, duration: 10m, max-bytes: 400MB}
+  - {name: reread, mode: consume, topic: trickled, consumers: 4, from: start, again: true, warmup: 0s, duration: 8s}
   # Thousands of partitions, read with the limits that Kafka's consumer has by default.
   - {name: scatter, mode: produce, topic: scattered, create: true, topics: 2, partitions: 5000, connections: 4,
      in-flight: 16, batch: 64, warmup: 0s, duration: 10m, max-bytes: 1GB}
