@@ -147,7 +147,6 @@ func TestBigEntries(t *testing.T) {
 	r.settle()
 	// An entry of which only some fragments became durable is dropped.
 	v := makeBatch(t, 1, 3<<20, r.now.Wall, 9)
-	s = homeOf(a)
 	r.put(a, v)
 	for range 3 {
 		r.turn()
