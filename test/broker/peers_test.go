@@ -323,6 +323,27 @@ func TestBeyondTheEndInACluster(t *testing.T) {
 	}
 }
 
+// A follower that comes back with all records lacks only the high watermark. A throttle must not keep it for good.
+func TestThrottledFollowerLearnsWhatIsCommitted(t *testing.T) {
+	c := planTrio(t).start()
+	must(t, c.Create(t.Context(), "plain", 1, "leader.replication.throttled.replicas", "*"))
+	m, err := c.Nodes[0].Metadata()
+	must(t, err)
+	replicas := m.Topics[0].Partitions[0].Replicas
+	leader, follower := c.Nodes[replicas[0]-1], c.Nodes[replicas[1]-1]
+	c.do(fmt.Sprintf("config set broker %d leader.replication.throttled.rate=1", leader.ID))
+	w := newCluster(t, leader.Addr)
+	w.produce("plain", 0, 10, 100)
+	follower.Kill() // before it has saved the watermark
+	must(t, c.Start(t.Context()))
+	await(t, "the records at the follower", func() bool {
+		req := waitingFetch("plain", 0)
+		req.MaxWaitMillis = 0
+		resp, err := brokers.Ask[*kmsg.FetchResponse](follower, req)
+		return err == nil && resp.Topics[0].Partitions[0].HighWatermark == 10
+	})
+}
+
 // sources notes which brokers a client has had records from.
 type sources struct{ bits atomic.Int32 }
 
