@@ -22,6 +22,7 @@ type fetchTask struct {
 	committed   bool
 	ticket      session.Ticket
 	ticketed    bool
+	wide        *wideSession  // nil: none of its partitions is idle
 	code        protocol.Code // of the whole request: its session is not there
 
 	items  []fetchItem
@@ -45,12 +46,14 @@ type fetchItem struct {
 type fetchTable struct {
 	free     *fetchTask
 	sessions *session.Cache
+	idle     idleTable
 	made     int  // tasks that exist
 	byRack   bool // readers are sent to a replica in their rack
 }
 
 func (b *fetchTable) init(c *Core) {
 	b.byRack = strings.HasSuffix(c.text("replica.selector.class"), ".RackAwareReplicaSelector")
+	b.idle.waiting = make([][]*fetchItem, c.cfg.Cores)
 	b.sessions = session.New(session.Options{
 		Core: c.id, Cores: c.cfg.Cores, Slots: max(1, c.cfg.SessionSlots/c.cfg.Cores),
 		MaxPartitions: session.DefaultMaxPartitions, EvictAfter: session.DefaultEvictAfter,
@@ -91,6 +94,7 @@ func (t *fetchTask) close(c *Core) {
 	if t.ticketed {
 		c.fetches.sessions.End(t.ticket)
 		t.ticketed = false
+		t.leaveSession()
 	}
 }
 
@@ -119,11 +123,13 @@ func (c *Core) fetch(f *conn.Frame) {
 	t.maxBytes, t.sealed = c.net.FetchMax(cn, t.maxBytes), cn.Sealed()
 	t.deadline = c.now.Mono + clock.Instant(max(rq.MaxWaitMillis, 0))*1_000_000
 	t.ticket, t.code = c.fetches.sessions.Open(c.now.Mono, f.Version, rq)
-	t.ticketed = t.code == protocol.None
+	if t.ticketed = t.code == protocol.None; t.ticketed {
+		t.joinSession(c)
+	}
 	c.reads.start(c, &t.readPlan)
 }
 
-// ask is part of reader: the partitions are the session's.
+// ask is part of reader: the partitions are the session's active ones.
 func (t *fetchTask) ask(c *Core) {
 	t.items = t.items[:0]
 	if !t.ticketed {
@@ -184,7 +190,7 @@ func (t *fetchTask) enough(c *Core) bool {
 	if t.ticketed && !t.ticket.Current() || t.revoked(c) || t.late || t.deadline <= c.now.Mono {
 		return true
 	}
-	bytes, waits, failed := 0, false, false
+	bytes, waits, failed := 0, t.leavesOut(), false
 	for i := range t.items {
 		it := &t.items[i]
 		if it.read < 0 {
@@ -208,10 +214,13 @@ func (t *fetchTask) enough(c *Core) bool {
 	return cn == nil || cn.Failures != t.failures()
 }
 
+// leavesOut says that its session has partitions which were idle when it named the others.
+func (t *fetchTask) leavesOut() bool { return t.wide != nil && len(t.items) < t.ticket.Len() }
+
 // failures is a digest of what the answer says of failures, whatever the order of the
 // partitions; 0 is none.
 func (t *fetchTask) failures() uint64 {
-	sum, waits := uint64(0), false
+	sum, waits := uint64(0), t.leavesOut()
 	for i := range t.items {
 		it := &t.items[i]
 		code := it.code

@@ -144,6 +144,7 @@ func (c *Core) Step(in *Input, out *Output) {
 	c.peers.Flush()
 	c.endFetches()
 	c.reads.unblockPins(c)
+	c.reads.replanWidened(c)
 	c.net.Flush(c.writers())
 	c.transforms.start(c)
 	c.noteShort()
@@ -226,12 +227,15 @@ func (c *Core) feed() {
 
 // call runs fn on the core that owns something; there is no answer but the message
 // that fn sends itself.
-func (c *Core) call(core int, fn func(c *Core)) {
+func (c *Core) call(core int, fn func(c *Core)) { c.deliver(core, message{kind: msgCall, call: fn}) }
+
+// deliver sends a message. One to this core itself is taken at once.
+func (c *Core) deliver(core int, m message) {
 	if core == c.id {
-		fn(c)
+		c.take(m, core)
 		return
 	}
-	c.sendTo(core, message{kind: msgCall, call: fn})
+	c.sendTo(core, m)
 }
 
 func (c *Core) readMessages(marks []uint32) {
@@ -264,10 +268,22 @@ func (c *Core) take(m message, from int) {
 	case msgReadPark:
 		c.reads.letGo(c, m.read)
 	case msgReadEnd:
-		c.reads.release(c, m.read, from)
+		c.reads.release(c, m.read)
 	case msgReadFree:
 		c.reads.freed(c, m.read)
 	case msgReadNotify:
 		c.reads.notified(c, m.read)
+	case msgReadRecall:
+		c.reads.unpin(c, m.read)
+		c.sendTo(from, message{kind: msgReadFree, read: m.read})
+	case msgWatch:
+		c.reads.watchIdle(c, m.read)
+	case msgMovedOn:
+		m.read.idle.movedOn(c, int(m.index))
+	case msgUnwatch:
+		c.reads.unpin(c, m.read)
+		c.deliver(from, message{kind: msgUnwatched, read: m.read})
+	case msgUnwatched:
+		c.fetches.idle.free(m.read.idle)
 	}
 }

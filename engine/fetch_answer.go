@@ -47,6 +47,9 @@ func (t *fetchTask) answer(c *Core) {
 	if len(t.cuts) > 0 && !cn.Session().Internal {
 		c.noteDelivery(t)
 	}
+	if t.wide != nil {
+		c.fetches.idle.setIdle(c, t)
+	}
 	t.close(c)
 	if t.code != protocol.None {
 		c.requests.Count(protocol.Fetch, t.code)
@@ -91,7 +94,7 @@ func (c *Core) choose(t *fetchTask, client *conn.Session, deferred bool) int {
 				it.code = protocol.NotLeaderOrFollower // older clients do not know the other
 			}
 			res.Code, res.HighWatermark, res.LogStart, res.Must = it.code, r.high, r.start, r.nearest >= 0
-			if !deferred && t.fits(r, total) {
+			if res.AtEnd = r.atEnd; !deferred && t.fits(r, total) {
 				it.send = true
 				res.Records = r.bytes
 				total += r.bytes

@@ -12,6 +12,7 @@ type readTable struct {
 	pinned     int // bytes of the buffers that readers hold, whole: none is free before they let go
 	parked     int // plans of this core's own that wait
 	woken      []*readSub
+	widened    []*readPlan
 	pinBlocked []*partition  // with reads that got nothing, because readers hold too much
 	unblocked  clock.Instant // when those were last read again
 }
@@ -66,7 +67,7 @@ func (b *readTable) serve(c *Core, s *readSub) {
 func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 	r := &s.reads[i]
 	r.code, r.bytes, r.high, r.lso, r.start, r.nearest = protocol.None, 0, -1, -1, -1, -1
-	r.from, r.to, r.cold, r.aborted = len(s.extents), len(s.extents), false, [2]int{}
+	r.from, r.to, r.cold, r.atEnd, r.aborted = len(s.extents), len(s.extents), false, false, [2]int{}
 	part := c.toRead(s, r)
 	if part == nil {
 		return
@@ -80,7 +81,7 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 		b.watch(s, i, part) // written, not yet readable; or to be read elsewhere
 		return
 	}
-	if most <= 0 && !first {
+	if r.atEnd = part.endsAt(r.offset); most <= 0 && !first {
 		if s.pinBlocked {
 			b.watch(s, i, part)
 			b.blockPins(part)
@@ -235,7 +236,9 @@ func (b *readTable) wake(c *Core, part *partition) {
 	for len(part.watchers) > 0 {
 		w := part.watchers[len(part.watchers)-1]
 		w.sub.reads[w.read].unwatch()
-		if !w.sub.notified {
+		if w.sub.idle != nil {
+			w.tell(c)
+		} else if !w.sub.notified {
 			w.sub.notified = true
 			b.woken = append(b.woken, w.sub)
 		}
@@ -325,7 +328,7 @@ func (b *readTable) letGo(c *Core, s *readSub) {
 }
 
 // release ends a part on its owner's side and sends it home.
-func (b *readTable) release(c *Core, s *readSub, _ int) {
+func (b *readTable) release(c *Core, s *readSub) {
 	b.unpin(c, s)
 	c.to[s.home].put(message{kind: msgReadFree, read: s}) // no hurry: no wake-up
 }

@@ -26,6 +26,7 @@ type readPlan struct {
 	out       int           // remote parts that must come back before the plan is free
 	late      bool          // the deadline passed while reading
 	again     bool          // a partition moved on while reading
+	widened   bool          // the reader has more partitions than it has named
 	recalled  bool          // the parts must come back, to be sent elsewhere
 }
 
@@ -46,12 +47,13 @@ const (
 	planParked
 	planAnswered // being sent
 	planDropped  // the connection is gone while parts are out
-	planMoving   // a partition is elsewhere: the parts are called back
+	planMoving   // a partition is elsewhere, or there are more: the parts are called back
 )
 
 // readSub is what one core reads for a plan.
 type readSub struct {
 	plan       *readPlan
+	idle       *idleWatch // in place of a plan: nothing is read
 	home       int
 	core       int
 	reads      []partitionRead
@@ -86,6 +88,7 @@ type partitionRead struct {
 	cold     bool   // they came from the disk
 	first    bool   // and before those of any other partition
 	sent     bool   // they went into the answer
+	atEnd    bool   // see partition.endsAt
 	bytes    int
 	watch    *partition // parked here
 	slot     int        // index in its watchers
@@ -104,6 +107,7 @@ func (b *readTable) start(c *Core, p *readPlan) {
 			s.reads = s.reads[:0]
 		}
 	}
+	p.widened = false
 	p.reader.ask(c)
 	b.gather(c, p)
 }
@@ -166,11 +170,32 @@ func (b *readTable) subDone(c *Core, p *readPlan) {
 		p.reader.answer(c)
 		return
 	}
-	if p.again {
+	switch {
+	case p.widened:
+		b.replan(c, p)
+	case p.again:
 		b.gather(c, p)
-		return
+	default:
+		b.park(c, p)
 	}
-	b.park(c, p)
+}
+
+// widen has a plan's reader asked again. A parked one waits for the end of the turn, which may bring many partitions.
+func (b *readTable) widen(p *readPlan) {
+	if !p.widened && p.state == planParked {
+		b.widened = append(b.widened, p)
+	}
+	p.widened = true
+}
+
+func (b *readTable) replanWidened(c *Core) {
+	for i := 0; i < len(b.widened); i++ {
+		if p := b.widened[i]; p.widened && p.state == planParked {
+			b.parked--
+			b.replan(c, p)
+		}
+	}
+	b.widened = b.widened[:0]
 }
 
 // moved says whether a part went where a partition is no more.
@@ -272,20 +297,16 @@ func (b *readTable) freed(c *Core, s *readSub) {
 	}
 }
 
-// replan takes the parts back that went where a partition is no more.
+// replan takes the parts back, so that the partitions can be named anew.
 func (b *readTable) replan(c *Core, p *readPlan) {
 	p.state, p.recalled = planMoving, true
-	home := c.id
 	for i, s := range p.subs {
 		switch {
 		case s == nil || len(s.reads) == 0:
-		case i == home:
+		case i == c.id:
 			b.unpin(c, s)
 		case s.lent:
-			c.call(i, func(on *Core) {
-				on.reads.unpin(on, s)
-				on.call(home, func(c *Core) { c.reads.freed(c, s) })
-			})
+			c.sendTo(i, message{kind: msgReadRecall, read: s})
 		}
 	}
 	if p.out == 0 {

@@ -125,7 +125,7 @@ func (s *SimBroker) Left() string {
 			{"transforms", c.transforms.bytes + c.transforms.running()}, {"replies of groups", c.groups.Owed()},
 			{"replies of transactions", c.txns.Owed()}, {"replies of share states", c.shares.Owed()},
 			{"share sessions", c.shares.sessions.Len()}, {"share fetches parked", c.shares.parked.Len()},
-			{"fetch tasks", c.fetches.made - free},
+			{"fetch tasks", c.fetches.made - free}, {"watches of idle partitions", c.fetches.idle.used},
 		} {
 			if left.n != 0 {
 				return fmt.Sprintf("core %d: %d %s", c.id, left.n, left.what)

@@ -34,7 +34,7 @@ type partition struct {
 	version    int32 // the partition epoch that it was assigned by
 	cutting    bool  // it is assigned again when storage has done that
 	epoch      int32
-	watchers   []watcher // parked fetches
+	watchers   []watcher // parked fetches, and sessions in which it is idle
 	delayed    delayed
 	pinBlocked bool // see readTable.pinBlocked
 	gone       bool // the topic was deleted, or it is another core's now

@@ -15,6 +15,7 @@ const queueSlots = 512
 // message is what one core tells another.
 type message struct {
 	kind    messageKind
+	index   int32 // in the reads of read
 	conn    *conn.Newcomer
 	call    func(c *Core)
 	produce *produceSub
@@ -34,6 +35,11 @@ const (
 	msgReadEnd                       // the answer is out: give the memory back
 	msgReadFree                      // read may be used again
 	msgReadNotify                    // a watched partition moved on
+	msgReadRecall                    // as msgReadEnd, and the plan waits for it
+	msgWatch                         // the partitions of read are idle
+	msgMovedOn                       // the one at index is no more
+	msgUnwatch                       // nor are the others
+	msgUnwatched                     // read may be used again
 )
 
 // spscQueue is a ring from one core to another: one writer, one reader, no lock.

@@ -19,7 +19,8 @@
 //	I1  A session id is positive and id mod Cores = Core.
 //	I2  The epoch is 1 after creation and grows by one a request; after MaxInt32 comes 1.
 //	I3  A partition occurs once in a session; the order is that of arrival, and a
-//	    partition that was answered with records goes to the end: everyone has a turn.
+//	    partition that was answered with records goes to the end: everyone has a turn. So does
+//	    one that was idle.
 //	I4  A session is in the cache, or held by the tickets of requests still unanswered.
 //	I5  At most Slots sessions and MaxPartitions partitions are cached.
 //

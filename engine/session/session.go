@@ -1,6 +1,8 @@
 package session
 
 import (
+	"math"
+
 	"millrace/internal/clock"
 	"millrace/internal/invariant"
 	"millrace/protocol"
@@ -20,9 +22,14 @@ type Partition struct {
 	prev      *Partition
 	turned    *Partition // the next of those that go to the end
 	isTurned  bool
+	idle      bool // it is not in the order
+	unchanged uint8
 }
 
-// Next is the partition after p, or nil.
+// Unchanged is at how many answers in a row it was at its end and had nothing to tell, 255 at most.
+func (p *Partition) Unchanged() int { return int(p.unchanged) }
+
+// Next is the active partition after p, or nil.
 func (p *Partition) Next() *Partition { return p.next }
 
 // Result is what reading one partition came to, as far as a session minds.
@@ -32,6 +39,7 @@ type Result struct {
 	LogStart      int64
 	Records       int  // bytes of records that would be sent
 	Must          bool // to be sent for another reason: a preferred replica, a diverging epoch
+	AtEnd         bool // the fetcher has all that there is
 }
 
 // session is the partitions of one fetcher, or of one request without a session (id 0).
@@ -55,6 +63,7 @@ type session struct {
 	names        map[nameKey]*Partition
 	ids          map[idKey]*Partition
 	spare        *Partition
+	attached     any
 	older, newer *session // in the cache's order of use
 }
 
@@ -78,7 +87,8 @@ func (s *session) find(t *hot.FetchTopic, partition int32) *Partition {
 // put adds a partition of the request, or updates it.
 func (c *Cache) put(s *session, t *hot.FetchTopic, want *hot.FetchPartition) {
 	if p := s.find(t, want.Index); p != nil {
-		p.Want = *want
+		p.Want, p.unchanged = *want, 0
+		s.activate(p)
 		return
 	}
 	p := s.spare
@@ -116,8 +126,18 @@ func (s *session) forget(t *hot.FetchTopic, partition int32) {
 	} else {
 		delete(s.names, nameKey{p.Topic, partition})
 	}
+	s.activate(p) // so that nobody can later
 	s.unlink(p)
 	s.n--
+}
+
+func (s *session) activate(p *Partition) bool {
+	if !p.idle {
+		return false
+	}
+	p.idle = false
+	s.link(p)
+	return true
 }
 
 func (s *session) link(p *Partition) {
@@ -200,8 +220,24 @@ func (t Ticket) Full() bool { return t.full }
 // First is the partition to read first, or nil.
 func (t Ticket) First() *Partition { return t.s.first }
 
-// Len is the number of partitions.
+// Len is the number of partitions, with the idle ones.
 func (t Ticket) Len() int { return t.s.n }
+
+// SetIdle takes a partition out of the order, until Activate or until a request names it. Unchanged must be positive.
+func (t Ticket) SetIdle(p *Partition) {
+	invariant.Check(t.Current() && p.unchanged > 0 && !p.idle)
+	p.idle = true
+	t.s.unlink(p)
+}
+
+// Activate puts a partition at the end of the order if it is idle, and says so. An ended Ticket of its session will do.
+func (t Ticket) Activate(p *Partition) bool { return t.s.activate(p) }
+
+// Attach keeps something of the engine's with a session.
+func (t Ticket) Attach(v any) { t.s.attached = v }
+
+// Attached is that, or nil.
+func (t Ticket) Attached() any { return t.s.attached }
 
 // Current says whether the request is still the latest of its session. If a later one
 // came (from a client that gave up waiting and connected anew), the answer is
@@ -223,6 +259,11 @@ func (t Ticket) Respond(p *Partition, r *Result) bool {
 	}
 	if t.full {
 		return true
+	}
+	if must || !r.AtEnd {
+		p.unchanged = 0
+	} else if p.unchanged < math.MaxUint8 {
+		p.unchanged++
 	}
 	if r.Records > 0 {
 		t.s.turn(p)
