@@ -63,6 +63,7 @@ func (b *brokers) partitionLoads() []*record.Load {
 		b.backlog("backlog", manyTitle, "5000"),
 		b.backlog("backlog-1000", "1 000 partitions, 1 MB an answer,", "500", "--fetch-bytes", "1MiB"),
 		b.deepBacklog("32"), b.deepBacklog("300"), b.smallBatches(),
+		b.sparse("sparse", "in a session", "franz"), b.sparse("sparse-full", "without a session", "raw"),
 		alone(0, "many", manyTitle, manyHow, both, b.many, goal(record.Creation), most(record.Resident, 150e6),
 			most(record.Descriptors, 20_000), goal(record.IdleCPU), goal(record.Messages), least(record.ManyShare, 0.8),
 			most(record.StartKilled, 1), most(record.Stop, 5), most(record.StartClean, 1)),

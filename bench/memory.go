@@ -187,6 +187,19 @@ func (b *brokers) smallBatches() *record.Load {
 		goal(record.CPUPerGB, 1.05), goal(record.Bytes, 1))
 }
 
+// sparse is measured in its second run: the first has made the files, and warmed a JVM.
+func (b *brokers) sparse(name, how, client string) *record.Load {
+	measure := b.afresh(name, func(ctx context.Context, p *phases, _ *record.Load) (*record.Sample, error) {
+		if _, err := p.run(ctx, "sparse", "--client", client); err != nil {
+			return nil, err
+		}
+		return p.run(ctx, "sparse", "--client", client)
+	})
+	return alone(0, name, "200 messages/s over 3 000 partitions, fetched "+how,
+		"bin/loadgen run bench/scenarios/"+shortFile+" --only sparse --client "+client, both, measure,
+		goal(record.Cores), goal(record.EndToEnd50), goal(record.EndToEnd99))
+}
+
 // passes make the sample of a load that reads, three times.
 func (p *phases) passes(ctx context.Context, l *record.Load, only string, args ...string) (*record.Sample, error) {
 	p.s.Disturbed = ""

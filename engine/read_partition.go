@@ -35,7 +35,7 @@ const coldMax = 512
 //
 //hot:noalloc
 func (b *readTable) serve(c *Core, s *readSub) {
-	b.unpin(c, s)
+	b.letGo(c, s)
 	s.notified, s.pinBlocked, s.moved = false, false, false
 	pins := c.pinMax()
 	left := min(s.maxBytes, pins/4) // nobody takes all
@@ -50,6 +50,10 @@ func (b *readTable) serve(c *Core, s *readSub) {
 	}
 	for i := range s.reads {
 		r := &s.reads[i]
+		if r.atEnd && r.watch != nil && len(s.reads) >= wideFrom {
+			continue // another one has woken the plan
+		}
+		r.unwatch()
 		most := min(left, r.max)
 		b.readOne(c, s, i, most, first)
 		if r.cold {

@@ -58,6 +58,9 @@ loads:
      in-flight: 16, batch: 64, warmup: 0s, duration: 10m, max-bytes: 1GB}
   - {name: gather, mode: consume, topic: scattered, topics: 2, from: start, fetch-bytes: 50MiB, partition-bytes: 1MiB,
      warmup: 0s, duration: 10m}
+  # Consumers of many partitions of which few have news, as a mirror or a sink is. franz-go has fetch sessions.
+  - {name: sparse, mode: e2e, client: franz, assign: direct, topic: sparse, create: true, partitions: 3000, rate: 200,
+     warmup: 5s, duration: 10s}
   - {name: pile, mode: produce, topic: piled, create: true, partitions: 32, connections: 4, in-flight: 64, batch: 64,
      warmup: 0s, duration: 20m, max-bytes: 20GB}
   - {name: catch-up, mode: consume, topic: piled, consumers: 4, from: start, fetch-bytes: 50MiB, partition-bytes: 1MiB,
