@@ -110,7 +110,7 @@ func newConsumer(g *group, n int) (*consumer, error) {
 func fetchOptions(w *workload.Workload) []kgo.Opt {
 	opts := []kgo.Opt{
 		kgo.FetchMaxBytes(int32(w.FetchBytes)), kgo.FetchMaxPartitionBytes(int32(w.PartitionMax())),
-		kgo.FetchMaxWait(max(w.FetchWait, 10*time.Millisecond)), kgo.FetchMinBytes(1),
+		kgo.FetchMaxWait(max(w.FetchWait, 10*time.Millisecond)), kgo.FetchMinBytes(int32(w.FetchMinBytes)),
 		kgo.BrokerMaxReadBytes(int32(min(1<<31-1, max(100<<20, 2*int64(w.FetchBytes))))),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.KeepRetryableFetchErrors(),

@@ -47,7 +47,7 @@ func produceErrorAt(topic string) int {
 // newFetch is what is equal in all fetch requests of a load.
 func newFetch(w *workload.Workload) kmsg.FetchRequest {
 	q := kmsg.NewFetchRequest()
-	q.Version, q.MinBytes = fetchVersion, 1
+	q.Version, q.MinBytes = fetchVersion, int32(w.FetchMinBytes)
 	q.MaxWaitMillis, q.MaxBytes = int32(w.FetchWait.Milliseconds()), int32(w.FetchBytes)
 	if w.ReadCommitted {
 		q.IsolationLevel = 1

@@ -216,6 +216,7 @@ func (c *checker) consumers() {
 	}
 	c.within("catch-up", w.CatchUp, 0, maxConsumers)
 	c.within("fetch-bytes", w.FetchBytes, 1<<10, 1<<30)
+	c.within("fetch-min-bytes", w.FetchMinBytes, 1, 1<<30)
 	c.within("partition-bytes", w.PartitionBytes, 0, 1<<30)
 	if most := w.writes(); w.Backlog > most {
 		c.find("backlog", "%s are never written: at %s messages/s it is %s at most in %v", formatBytes(w.Backlog),

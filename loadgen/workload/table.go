@@ -85,6 +85,7 @@ func (w *Workload) clientOptions() []Option {
 		{"fetch-bytes", "bytes", reading, "of one answer at most", (*bytesValue)(&w.FetchBytes)},
 		{"partition-bytes", "bytes", reading, "of one partition in an answer at most; 0: fetch-bytes",
 			(*bytesValue)(&w.PartitionBytes)},
+		{"fetch-min-bytes", "bytes", reading, "that an answer waits for", (*bytesValue)(&w.FetchMinBytes)},
 		{"fetch-wait", "duration", reading, "how long the broker may wait for something to answer", &w.FetchWait},
 		{"commit", "duration", reading, "between commits of offsets by groups; 0: none", &w.Commit},
 		{"read-committed", "bool", reading, "read only what transactions have committed", &w.ReadCommitted},

@@ -119,6 +119,7 @@ type Workload struct {
 	Backlog        int64         // bytes to be written before consumers begin
 	FetchBytes     int           // of one answer
 	PartitionBytes int           // of one partition in it; 0: FetchBytes
+	FetchMinBytes  int           // that an answer waits for
 	FetchWait      time.Duration // how long an answer may wait for bytes
 	Commit         time.Duration // between commits of offsets; 0: none
 	ReadCommitted  bool
@@ -153,7 +154,7 @@ func New(m Mode) Workload {
 		Codec:   "none", Batch: Batch{Records: 64}, InFlight: 8, Acks: AcksLeader,
 		Connections: 4, Threads: 1,
 		Groups: 1, Consumers: 1, Assign: AssignAuto, From: FromStart,
-		FetchBytes: 1 << 20, FetchWait: 500 * time.Millisecond,
+		FetchBytes: 1 << 20, FetchMinBytes: 1, FetchWait: 500 * time.Millisecond,
 		TxnMessages: 100, SlowBytes: 100, ConnectRate: 1000,
 	}
 	switch m {
