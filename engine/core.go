@@ -138,13 +138,14 @@ func (c *Core) Step(in *Input, out *Output) {
 	c.timers.expire(c)
 	c.shares.expire(c)
 	c.settle()
+	c.reads.resume(c) // before storage, which may have to read for them
 	c.feed()
 	c.storage()
 	c.replicas.Send()
 	c.peers.Flush()
 	c.endFetches()
 	c.reads.unblockPins(c)
-	c.reads.replanWidened(c)
+	c.reads.resume(c)
 	c.net.Flush(c.writers())
 	c.transforms.start(c)
 	c.noteShort()
@@ -272,7 +273,7 @@ func (c *Core) take(m message, from int) {
 	case msgReadFree:
 		c.reads.freed(c, m.read)
 	case msgReadNotify:
-		c.reads.notified(c, m.read)
+		c.reads.notified(m.read.plan)
 	case msgReadRecall:
 		c.reads.unpin(c, m.read)
 		c.sendTo(from, message{kind: msgReadFree, read: m.read})

@@ -9,10 +9,9 @@ import (
 
 // readTable is a core's side of all plans: what is read here, for its own and for other cores.
 type readTable struct {
-	pinned     int // bytes of the buffers that readers hold, whole: none is free before they let go
-	parked     int // plans of this core's own that wait
-	woken      []*readSub
-	widened    []*readPlan
+	pinned     int           // bytes of the buffers that readers hold, whole: none is free before they let go
+	parked     int           // plans of this core's own that wait
+	woken      []*readPlan   // of those
 	pinBlocked []*partition  // with reads that got nothing, because readers hold too much
 	unblocked  clock.Instant // when those were last read again
 }
@@ -231,8 +230,7 @@ func (r *partitionRead) unwatch() {
 	r.watch = nil
 }
 
-// wake tells every fetch that is parked on a partition; once each. The list is taken
-// first, since a fetch that is read again may park here again.
+// wake tells every fetch that is parked on a partition; once each.
 func (b *readTable) wake(c *Core, part *partition) {
 	if part.shares != nil {
 		c.wakeShares(part)
@@ -244,18 +242,9 @@ func (b *readTable) wake(c *Core, part *partition) {
 			w.tell(c)
 		} else if !w.sub.notified {
 			w.sub.notified = true
-			b.woken = append(b.woken, w.sub)
+			c.deliver(w.sub.home, message{kind: msgReadNotify, read: w.sub})
 		}
 	}
-	for i, s := range b.woken {
-		b.woken[i] = nil
-		if s.home == c.id {
-			b.notified(c, s)
-			continue
-		}
-		c.sendTo(s.home, message{kind: msgReadNotify, read: s})
-	}
-	b.woken = b.woken[:0]
 }
 
 // blockPins notes a partition whose readers got nothing.

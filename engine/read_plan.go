@@ -25,7 +25,7 @@ type readPlan struct {
 	pending   int           // parts being read
 	out       int           // remote parts that must come back before the plan is free
 	late      bool          // the deadline passed while reading
-	again     bool          // a partition moved on while reading
+	again     bool          // a partition moved on since it was read
 	widened   bool          // the reader has more partitions than it has named
 	recalled  bool          // the parts must come back, to be sent elsewhere
 }
@@ -170,6 +170,11 @@ func (b *readTable) subDone(c *Core, p *readPlan) {
 		p.reader.answer(c)
 		return
 	}
+	b.goOn(c, p)
+}
+
+// goOn is for a plan that has too little.
+func (b *readTable) goOn(c *Core, p *readPlan) {
 	switch {
 	case p.widened:
 		b.replan(c, p)
@@ -178,24 +183,6 @@ func (b *readTable) subDone(c *Core, p *readPlan) {
 	default:
 		b.park(c, p)
 	}
-}
-
-// widen has a plan's reader asked again. A parked one waits for the end of the turn, which may bring many partitions.
-func (b *readTable) widen(p *readPlan) {
-	if !p.widened && p.state == planParked {
-		b.widened = append(b.widened, p)
-	}
-	p.widened = true
-}
-
-func (b *readTable) replanWidened(c *Core) {
-	for i := 0; i < len(b.widened); i++ {
-		if p := b.widened[i]; p.widened && p.state == planParked {
-			b.parked--
-			b.replan(c, p)
-		}
-	}
-	b.widened = b.widened[:0]
 }
 
 // moved says whether a part went where a partition is no more.
@@ -227,16 +214,36 @@ func (b *readTable) park(c *Core, p *readPlan) {
 	}
 }
 
-// notified reads again for a parked plan because a partition moved on.
-func (b *readTable) notified(c *Core, s *readSub) {
-	p := s.plan
-	switch p.state {
-	case planParked:
-		b.parked--
-		b.gather(c, p)
-	case planReading:
+// notified has a plan read again because a partition moved on.
+func (b *readTable) notified(p *readPlan) {
+	if p.state == planParked || p.state == planReading {
+		b.resumeSoon(p)
 		p.again = true
 	}
+}
+
+// widen has a plan's reader asked again.
+func (b *readTable) widen(p *readPlan) {
+	b.resumeSoon(p)
+	p.widened = true
+}
+
+func (b *readTable) resumeSoon(p *readPlan) {
+	if p.state == planParked && !p.again && !p.widened {
+		b.woken = append(b.woken, p)
+	}
+}
+
+// resume goes on with the plans that were woken. One commit moves many partitions on: a plan that went on at the first
+// would answer without the others, or read all for each.
+func (b *readTable) resume(c *Core) {
+	for i := 0; i < len(b.woken); i++ {
+		if p := b.woken[i]; p.state == planParked && (p.again || p.widened) {
+			b.parked--
+			b.goOn(c, p)
+		}
+	}
+	b.woken = b.woken[:0]
 }
 
 // expired is the deadline of a plan.
