@@ -24,7 +24,7 @@ type Core struct {
 	Now    func() clock.Instant
 	Work   func(run func() any, then func(v any)) // has a helper run something
 
-	frame   [4 << 10]byte // in which small answers are encoded
+	frame   []byte // in which answers are encoded
 	commits spare.Structs[commit]
 }
 
@@ -96,10 +96,16 @@ func (rq *Request) amend(resp kmsg.Response) {
 	}
 }
 
+// frameKept has room for the usual answer to a ShareFetch, which would be copied again each time that its frame grows.
+const frameKept = 4 << 20
+
 func (rq *Request) send(resp kmsg.Response) {
 	rq.amend(resp)
 	rq.core.Count(rq.Key, Errors(resp)...)
-	rq.core.Net.RespondCopy(rq.to, rq.encode(rq.core.frame[:0], resp, rq.core.Net.ThrottleMillis(rq.Conn())))
+	frame := rq.encode(rq.core.frame[:0], resp, rq.core.Net.ThrottleMillis(rq.Conn()))
+	if rq.core.Net.RespondCopy(rq.to, frame); cap(frame) <= frameKept {
+		rq.core.frame = frame
+	}
 	if rq.in != nil {
 		rq.core.recycle(rq.in)
 	}
