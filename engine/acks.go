@@ -163,7 +163,8 @@ func (c *Core) advanced(l *segment.Log) {
 
 // publish tells storage and everybody who waits how much of a partition is committed.
 func (c *Core) publish(p *partition, high int64) {
-	if high == p.Log.Marks().High {
+	was, published := p.Log.Marks(), p.Log.Published()
+	if high == was.High {
 		return
 	}
 	c.shard.Publish(p.Log, high)
@@ -171,5 +172,6 @@ func (c *Core) publish(p *partition, high int64) {
 		c.replicas.Published(&p.Replica)
 	}
 	p.commits.settle(c, high, protocol.None)
-	c.reads.wake(c, p)
+	released := was.LastStable < min(was.High, p.Log.Marks().LastStable)
+	c.reads.grown(c, p, int(p.Log.Published()-published), released)
 }

@@ -18,7 +18,6 @@ type fetchTask struct {
 	by          fetchClient
 	version     int16
 	correlation int32
-	minBytes    int
 	committed   bool
 	ticket      session.Ticket
 	ticketed    bool
@@ -117,10 +116,10 @@ func (c *Core) fetch(f *conn.Frame) {
 	if t.followers = f.Version >= fromFollowers; c.fetches.byRack {
 		t.rack = append(t.rack[:0], rq.RackID...)
 	}
-	t.minBytes = int(max(rq.MinBytes, 0))
-	t.maxBytes, t.watchAll = int(max(min(rq.MaxBytes, c.cfg.FetchMaxBytes), 0)), t.minBytes > 1
+	t.maxBytes = int(max(min(rq.MaxBytes, c.cfg.FetchMaxBytes), 0))
 	cn := c.net.Find(f.To)
 	t.maxBytes, t.sealed = c.net.FetchMax(cn, t.maxBytes), cn.Sealed()
+	t.minBytes = min(int(max(rq.MinBytes, 0)), t.maxBytes)
 	t.deadline = c.now.Mono + clock.Instant(max(rq.MaxWaitMillis, 0))*1_000_000
 	t.ticket, t.code = c.fetches.sessions.Open(c.now.Mono, f.Version, rq)
 	if t.ticketed = t.code == protocol.None; t.ticketed {
@@ -204,7 +203,7 @@ func (t *fetchTask) enough(c *Core) bool {
 		waits, failed = true, failed || r.code != protocol.None
 		bytes += r.bytes
 	}
-	if waits && bytes >= min(t.minBytes, t.maxBytes) {
+	if waits && bytes >= t.minBytes {
 		return true
 	}
 	if waits && !failed {

@@ -69,6 +69,10 @@ func (c *Core) shareFetch(rq *request.Request, req *kmsg.ShareFetchRequest) {
 		}
 	}
 	session, code := c.shares.sessions.Open(k, req.ShareSessionEpoch, add, forget, len(acks) > 0)
+	if code == protocol.None && c.shares.sessions.TooLarge(session) {
+		c.endShareSession(session)
+		code = protocol.ShareSessionLimitReached
+	}
 	if t.session = session; code != protocol.None {
 		t.refuse(c, code)
 		return
@@ -83,7 +87,7 @@ func (c *Core) shareFetch(rq *request.Request, req *kmsg.ShareFetchRequest) {
 		}
 		fallthrough
 	default:
-		t.turn = t.session.Turn()
+		t.turn = t.session.Turn(c.now.Mono)
 	}
 	t.begin(c, acks)
 }
@@ -133,8 +137,8 @@ func (c *Core) shareLeft(h *shareHolder) {
 // endShareSession releases all that a member has.
 func (c *Core) endShareSession(s *share.Session) {
 	c.shares.sessions.End(s)
-	for _, tp := range s.Touched {
-		c.onOwner(tp, func(on *Core, p *partition) {
+	for _, had := range s.Touched {
+		c.onOwner(had.TP, func(on *Core, p *partition) {
 			if p != nil && p.shares[s.Group] != nil {
 				p.shares[s.Group].leave(on, s)
 			}

@@ -268,6 +268,7 @@ func (c *Core) take(m message, from int) {
 		c.reads.gathered(c, m.read)
 	case msgReadPark:
 		c.reads.letGo(c, m.read)
+		m.read.lacking = int(m.number)
 	case msgReadEnd:
 		c.reads.release(c, m.read)
 	case msgReadFree:
@@ -280,7 +281,7 @@ func (c *Core) take(m message, from int) {
 	case msgWatch:
 		c.reads.watchIdle(c, m.read)
 	case msgMovedOn:
-		m.read.idle.movedOn(c, int(m.index))
+		m.read.idle.movedOn(c, int(m.number))
 	case msgUnwatch:
 		c.reads.unpin(c, m.read)
 		c.deliver(from, message{kind: msgUnwatched, read: m.read})

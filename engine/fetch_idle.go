@@ -175,13 +175,8 @@ func (b *readTable) watchIdle(c *Core, s *readSub) {
 		}
 	}
 	for _, i := range moved { // last: it may end the watch
-		watcher{s, i}.tell(c)
+		watcher{s, i}.wake(c)
 	}
-}
-
-// tell says that an idle partition has moved on.
-func (w watcher) tell(c *Core) {
-	c.deliver(w.sub.home, message{kind: msgMovedOn, read: w.sub, index: int32(w.read)})
 }
 
 // endsAt says that a reader at an offset has all, at either isolation level, until readTable.wake is called. A

@@ -35,7 +35,7 @@ const coldMax = 512
 //hot:noalloc
 func (b *readTable) serve(c *Core, s *readSub) {
 	b.letGo(c, s)
-	s.notified, s.pinBlocked, s.moved = false, false, false
+	s.notified, s.pinBlocked, s.moved, s.lacking = false, false, false, 0
 	pins := c.pinMax()
 	left := min(s.maxBytes, pins/4) // nobody takes all
 	first := true
@@ -49,7 +49,7 @@ func (b *readTable) serve(c *Core, s *readSub) {
 	}
 	for i := range s.reads {
 		r := &s.reads[i]
-		if r.atEnd && r.watch != nil && len(s.reads) >= wideFrom {
+		if r.atEnd && r.watch != nil && !s.watchAll && len(s.reads) >= wideFrom {
 			continue // another one has woken the plan
 		}
 		r.unwatch()
@@ -230,20 +230,36 @@ func (r *partitionRead) unwatch() {
 	r.watch = nil
 }
 
-// wake tells every fetch that is parked on a partition; once each.
+// wake tells everybody who waits for a partition.
 func (b *readTable) wake(c *Core, part *partition) {
-	if part.shares != nil {
-		c.wakeShares(part)
-	}
+	c.eachShare(part, (*sharePart).wake)
 	for len(part.watchers) > 0 {
-		w := part.watchers[len(part.watchers)-1]
-		w.sub.reads[w.read].unwatch()
-		if w.sub.idle != nil {
-			w.tell(c)
-		} else if !w.sub.notified {
-			w.sub.notified = true
-			c.deliver(w.sub.home, message{kind: msgReadNotify, read: w.sub})
+		part.watchers[len(part.watchers)-1].wake(c)
+	}
+}
+
+// grown is wake for a partition that only has so many bytes more: who needs more than that sleeps on. released: older
+// ones have become stable, too.
+func (b *readTable) grown(c *Core, part *partition, bytes int, released bool) {
+	c.eachShare(part, (*sharePart).offer)
+	for i := len(part.watchers) - 1; i >= 0; i-- {
+		w := part.watchers[i]
+		if w.sub.lacking -= bytes; w.sub.lacking <= 0 || released && w.sub.reads[w.read].stable {
+			w.wake(c)
 		}
+	}
+}
+
+// wake ends a watcher. Its plan is told once, however many there are.
+func (w watcher) wake(c *Core) {
+	s := w.sub
+	s.reads[w.read].unwatch()
+	switch {
+	case s.idle != nil:
+		c.deliver(s.home, message{kind: msgMovedOn, read: s, number: int32(w.read)})
+	case !s.notified:
+		s.notified = true
+		c.deliver(s.home, message{kind: msgReadNotify, read: s})
 	}
 }
 

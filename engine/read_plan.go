@@ -16,7 +16,7 @@ type readPlan struct {
 	subs      []*readSub // by core; made when first needed
 	state     planState
 	maxBytes  int
-	watchAll  bool          // partitions with too little are waited for, too
+	minBytes  int           // with fewer its reader has not enough, unless a partition fails
 	followers bool          // may be read
 	sealed    bool          // the answer is encrypted
 	rack      []byte        // of the client, if that matters
@@ -63,6 +63,7 @@ type readSub struct {
 	cold       int // reads under way, and those beyond the end that wait for the controller
 	bytes      int
 	watchAll   bool // partitions with too little are waited for, too
+	lacking    int  // bytes that may come before the plan is notified
 	notified   bool
 	pinBlocked bool // nothing was read, because readers hold too much
 	scarce     bool // with it readers hold so much that further answers are cut short
@@ -134,7 +135,7 @@ func (b *readTable) gather(c *Core, p *readPlan) {
 			continue
 		}
 		p.pending++
-		s.maxBytes, s.watchAll = p.maxBytes, p.watchAll
+		s.maxBytes, s.watchAll = p.maxBytes, p.minBytes > 1
 		if i == c.id {
 			b.serve(c, s)
 			continue
@@ -203,13 +204,16 @@ func (b *readTable) park(c *Core, p *readPlan) {
 	if p.timer == 0 {
 		c.timers.deadlines.Push(p.deadline, p, &p.timer)
 	}
+	lacking, parts := p.minBytes, 0
+	for _, s := range p.subs {
+		if s != nil && len(s.reads) > 0 {
+			lacking -= s.bytes
+			parts++
+		}
+	}
 	for i, s := range p.subs {
-		switch {
-		case s == nil || len(s.reads) == 0 || s.bytes == 0:
-		case i == c.id:
-			b.letGo(c, s)
-		default:
-			c.sendTo(i, message{kind: msgReadPark, read: s})
+		if s != nil && len(s.reads) > 0 && s.bytes > 0 { // when all have what lacks, one has its share
+			c.deliver(i, message{kind: msgReadPark, read: s, number: int32(lacking / parts)})
 		}
 	}
 }

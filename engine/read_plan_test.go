@@ -48,7 +48,7 @@ func TestPlanServesAnyReader(t *testing.T) {
 		batch := records(1, "value")
 		x := &tailReader{topic: c.topics.byName["t"], least: 5 * len(batch)}
 		x.reader, x.subs = x, make([]*readSub, c.cores())
-		x.maxBytes, x.watchAll, x.deadline = 1<<20, true, r.now.Mono+clock.Instant(1_000_000_000)
+		x.maxBytes, x.minBytes, x.deadline = 1<<20, 2, r.now.Mono+clock.Instant(1_000_000_000)
 		c.inbox.Post(func(c *Core) { c.reads.start(c, &x.readPlan) })
 		for p := range int32(4) {
 			produced(t, r.ask(fd, produceRequest("t", p, batch)))
@@ -74,4 +74,56 @@ func TestPlanServesAnyReader(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A fetch is answered with the very record that makes its minimum, and is not read again for each one before.
+func TestMinimumOfBytesIsCounted(t *testing.T) {
+	const parts, batches = 4, 200
+	for cores := 1; cores <= 3; cores++ {
+		r := newRig(t, cores)
+		all, one := wanted{topic: "t", id: r.create("t", parts)}, records(1, "x")
+		f := &fetcher{rig: r, fd: r.connect(0), version: 12, epoch: -1}
+		req := f.request(all.with(0, 0, -1), all.with(1, 0, -1), all.with(2, 0, -1), all.with(3, 0, -1))
+		req.MinBytes = int32(batches * len(one))
+		r.write(f.fd, formatter.AppendRequest(nil, req, 42))
+		producer, seen := r.connect(0), map[int64]bool{}
+		owner := r.cores[r.cores[0].topics.byName["t"].parts[0].core]
+		for i := range int32(batches) {
+			if len(r.ends[f.fd].got) > 0 {
+				t.Fatalf("%d cores: answered after %d batches", cores, i)
+			}
+			w := owner.topics.byName["t"].parts[0].part.watchers[0]
+			seen[w.sub.reads[w.read].high] = true
+			r.says(r.ask(producer, produceRequest("t", i%parts, one)))
+		}
+		if r.says(r.answer(f.fd, req)); len(seen) > batches/parts/4 {
+			t.Errorf("%d cores: read %d times", cores, len(seen))
+		}
+	}
+}
+
+func TestOneAnswerHasAWholeCommit(t *testing.T) {
+	f := newWideFetcher(t, 1, 12, -1)
+	f.send()
+	put := produceRequest("t", 0, records(1, "x"))
+	put.Topics[0].Partitions = append(put.Topics[0].Partitions, produceRequest("t", 1, records(1, "x")).Topics[0].Partitions...)
+	f.says(f.ask(f.producer, put))
+	if f.receive(); f.at[0] != 1 || f.at[1] != 1 {
+		t.Errorf("at %d and %d", f.at[0], f.at[1])
+	}
+}
+
+// The marker has few bytes, and makes many readable.
+func TestMinimumOfBytesIsMadeByACommit(t *testing.T) {
+	r := newRig(t, 2)
+	r.create("t", 1)
+	c, fd, get := newTxnClient(r, r.connect(0), "x", true), r.connect(1), fetchRequest("t", 0, 0, 60_000)
+	r.says(r.ask(c.fd, produceRequest("t", 0, records(1, "x"))))
+	r.says(r.ask(c.fd, c.request([]int32{0}, 200)))
+	get.IsolationLevel, get.MinBytes = 1, 1000
+	if r.write(fd, formatter.AppendRequest(nil, get, 42)); len(r.ends[fd].got) > 0 {
+		t.Fatal("it does not wait")
+	}
+	c.end(true)
+	r.says(r.answer(fd, get))
 }

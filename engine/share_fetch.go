@@ -20,8 +20,9 @@ type shareFetch struct {
 	rq      *request.Request
 	req     *kmsg.ShareFetchRequest
 	session *share.Session
-	turn    []protocol.TopicPartition
-	at      int // in turn
+	turn    []*share.Fetched // nil: was denied
+	at      int              // in turn
+	refused int              // of turn
 	rows    shareRows
 	acks    int // partitions whose acknowledgements are not stored yet
 
@@ -80,8 +81,8 @@ func (t *shareFetch) begin(c *Core, acks []shareAcks) {
 	t.bytes = c.net.FetchMax(t.rq.Conn(), t.bytes)
 	t.metered = t.records > 0 && t.bytes > 0 && !c.net.DeferFetch(t.rq.Conn(), t.bytes)
 	if !t.metered || len(t.turn) == 0 && t.deadline <= c.now.Mono {
-		for _, tp := range t.turn {
-			t.denied(c, tp)
+		for _, p := range t.turn {
+			t.denied(c, p.TP)
 		}
 		t.read = true
 		t.finish(c)
@@ -90,6 +91,7 @@ func (t *shareFetch) begin(c *Core, acks []shareAcks) {
 	if t.req.MinBytes > 1 {
 		t.least = min(int(t.req.MinBytes), t.bytes)
 	}
+	t.session.Waiting = t
 	t.pass(c)
 }
 
@@ -98,22 +100,22 @@ func (t *shareFetch) begin(c *Core, acks []shareAcks) {
 func (t *shareFetch) pass(c *Core) {
 	t.reading = true
 	for t.at < len(t.turn) && t.records > 0 && t.bytes > 0 && t.code == protocol.None {
-		tp := t.turn[t.at]
-		if t.denied(c, tp) { // as in Kafka the refusal waits for the other partitions
-			t.turn = slices.Delete(t.turn, t.at, t.at+1)
-			t.found = t.found || len(t.turn) == 0
+		fetched := t.next(c)
+		if fetched == nil {
 			continue
 		}
-		t.at++
+		tp := fetched.TP
+		fetched.Idle = true // now: word that it is no more may overtake the result
 		r := &shareRead{
 			session: t.session.ID, group: t.session.Group, member: t.session.Member,
 			most: t.records, each: int(t.req.BatchSize), exact: t.req.ShareAcquireMode == 1, bytes: t.bytes,
-			wait: shareWait{t.session.Member, c.id, t}, lacking: t.least,
+			wait: shareWait{t.session, fetched, c.id}, lacking: t.least,
 		}
 		home, answered, inLoop := c.id, false, true
 		c.onOwner(tp, func(on *Core, p *partition) {
 			on.readShare(tp, p, r, func(on *Core) {
 				on.call(home, func(c *Core) {
+					fetched.Idle = fetched.Idle && r.idle
 					t.got(tp, r)
 					if answered = true; !inLoop {
 						t.pass(c)
@@ -142,6 +144,22 @@ func (t *shareFetch) pass(c *Core) {
 	}
 }
 
+// next goes on by one partition. nil: that is not to be read.
+func (t *shareFetch) next(c *Core) *share.Fetched {
+	p := t.turn[t.at]
+	t.at++
+	switch {
+	case p == nil || t.session.Over(): // its partitions may be the next session's
+	case t.denied(c, p.TP): // as in Kafka the refusal waits for the other partitions
+		t.turn[t.at-1] = nil
+		t.refused++
+		t.found = t.found || t.refused == len(t.turn)
+	case !p.Idle:
+		return p
+	}
+	return nil
+}
+
 // got takes what was read of a partition.
 func (t *shareFetch) got(tp protocol.TopicPartition, r *shareRead) {
 	t.there += r.there
@@ -163,14 +181,18 @@ func (t *shareFetch) got(tp protocol.TopicPartition, r *shareRead) {
 	t.bytes -= len(r.data)
 }
 
-// wake reads again for a fetch that waits: there may be something.
-func (t *shareFetch) wake(c *Core) {
-	switch {
-	case t.read:
+// wake is at the member's core: the partition may have something. False: no fetch waits for that.
+func (w shareWait) wake(c *Core) bool {
+	w.fetched.Idle = false
+	switch t, _ := w.session.Waiting.(*shareFetch); {
+	case t == nil || t.read:
+		return false
 	case t.reading:
 		t.again = true
+		return false // it may find enough elsewhere
 	default:
 		t.pass(c)
+		return true
 	}
 }
 
@@ -203,6 +225,9 @@ func (t *shareFetch) finish(c *Core) {
 	resp := kmsg.NewPtrShareFetchResponse()
 	resp.ErrorCode, resp.ErrorMessage = int16(t.code), errorText(t.code)
 	if t.session != nil {
+		if t.session.Waiting == t {
+			t.session.Waiting = nil
+		}
 		resp.AcquisitionLockTimeoutMillis = int32(c.shareSetOf(t.session.Group).Lock.Milliseconds())
 		if t.session.Over() || t.req.ShareSessionEpoch == share.Final {
 			c.endShareSession(t.session) // also what was acquired since its connection ended

@@ -11,6 +11,7 @@ import (
 	"millrace/engine/share"
 	"millrace/engine/share/state"
 	"millrace/internal/clock"
+	"millrace/internal/heap"
 	"millrace/internal/mutant"
 	"millrace/protocol"
 	"millrace/raftmeta"
@@ -25,9 +26,10 @@ type sharePart struct {
 	rules   *share.Partition // nil until its state is read
 	epoch   int32            // of the state
 	loading []func(c *Core, code protocol.Code)
-	reading bool // records come from the disk: other members wait
-	size    int  // bytes of a record, as last read
-	waits   []shareWait
+	reading bool          // records come from the disk: other members wait
+	size    int           // bytes of a record, as last read
+	waits   []shareWait   // who has waited longest first
+	offered heap.Slot     // of the timer that ends an offer
 	members []shareMember // that may have records
 	wakes   clock.Instant // when locks are looked at
 	gone    bool
@@ -49,11 +51,11 @@ type shareMember struct {
 	session uint64
 }
 
-// shareWait is a fetch that wants to know when there may be something.
+// shareWait is a member that wants to know when there may be something. It outlasts the fetch that left it.
 type shareWait struct {
-	member string
-	home   int
-	task   *shareFetch
+	session *share.Session
+	fetched *share.Fetched
+	home    int // the only core that touches those, but for the session's key
 }
 
 func (c *Core) shareSetOf(group string) shareSet {
@@ -213,23 +215,24 @@ func (s *sharePart) end(c *Core) {
 }
 
 // endShares is for a partition that is gone, or another core's.
-func (c *Core) endShares(p *partition) {
+func (c *Core) endShares(p *partition) { c.eachShare(p, (*sharePart).end) }
+
+// eachShare calls fn for the groups that read a partition.
+func (c *Core) eachShare(p *partition, fn func(*sharePart, *Core)) {
+	if len(p.shares) == 0 {
+		return
+	}
 	for _, group := range sortedKeys(p.shares) {
-		p.shares[group].end(c)
+		if s := p.shares[group]; s != nil {
+			fn(s, c)
+		}
 	}
 }
 
-// wakeShares tells members that there may be more.
-func (c *Core) wakeShares(p *partition) {
-	for _, group := range sortedKeys(p.shares) {
-		p.shares[group].wake(c)
-	}
-}
-
-// wait has a member's fetch told when there may be something.
+// wait has a member told when there may be something.
 func (s *sharePart) wait(w shareWait) {
 	for i := range s.waits {
-		if s.waits[i].member == w.member {
+		if s.waits[i].session.Member == w.session.Member {
 			s.waits[i] = w
 			return
 		}
@@ -237,18 +240,45 @@ func (s *sharePart) wait(w shareWait) {
 	s.waits = append(s.waits, w)
 }
 
+// wake tells all that wait.
 func (s *sharePart) wake(c *Core) {
+	c.timers.calls.Remove(&s.offered)
 	waits := s.waits
 	s.waits = nil
 	for _, w := range waits {
-		c.call(w.home, func(c *Core) { w.task.wake(c) })
+		c.call(w.home, func(c *Core) { w.wake(c) })
 	}
+}
+
+// offerLasts is for how long free records may be left to one member after the other. Then all are told.
+const offerLasts = 2 * time.Millisecond
+
+// offer tells one member of free records, since as a rule it takes them all. The next is told when it has left some,
+// or does not fetch.
+func (s *sharePart) offer(c *Core) {
+	if s.gone || s.rules == nil || len(s.waits) == 0 {
+		return
+	}
+	if from, limit := s.free(c); from >= limit || s.reading {
+		c.timers.calls.Remove(&s.offered)
+		return
+	}
+	w, owner := s.waits[0], c.id
+	if s.waits = slices.Delete(s.waits, 0, 1); s.offered == 0 && len(s.waits) > 0 {
+		c.timers.calls.Push(c.now.Mono.Add(offerLasts), s.wake, &s.offered)
+	}
+	c.call(w.home, func(c *Core) {
+		if !w.wake(c) {
+			c.call(owner, s.offer)
+		}
+	})
 }
 
 // store has a write made durable; then gets the code for the member.
 func (s *sharePart) store(c *Core, w *share.Write, then func(c *Core, code protocol.Code)) {
 	s.arm(c)
 	if w == nil {
+		s.offer(c)
 		then(c, protocol.None)
 		return
 	}
@@ -262,7 +292,7 @@ func (s *sharePart) store(c *Core, w *share.Write, then func(c *Core, code proto
 		if code == protocol.NotLeaderOrFollower {
 			s.end(c)
 		}
-		s.wake(c)
+		s.offer(c)
 		then(c, code)
 	})
 }
@@ -298,7 +328,7 @@ func (s *sharePart) arm(c *Core) {
 		w := s.rules.Expire(c.now.Mono, s.limits(c))
 		s.store(c, w, func(*Core, protocol.Code) {})
 		if w != nil {
-			s.wake(c)
+			s.offer(c)
 		}
 	})
 }
@@ -328,7 +358,7 @@ func (s *sharePart) leave(c *Core, session *share.Session) {
 		return // it is back, and keeps what it has
 	}
 	s.members = slices.Delete(s.members, i, i+1)
-	s.waits = slices.DeleteFunc(s.waits, func(w shareWait) bool { return w.member == session.Member })
+	s.waits = slices.DeleteFunc(s.waits, func(w shareWait) bool { return w.session.Member == session.Member })
 	if s.rules == nil {
 		return
 	}

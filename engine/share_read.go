@@ -20,7 +20,8 @@ type shareRead struct {
 	code  protocol.Code
 	data  []byte
 	given []share.Given
-	there int // of the bytes that were looked for
+	there int  // of the bytes that were looked for
+	idle  bool // there is nothing until wait is told
 }
 
 // Bounds of what is read at once for a share group: it is copied, and only whole batches can be given.
@@ -52,16 +53,9 @@ func (c *Core) readShare(tp protocol.TopicPartition, part *partition, r *shareRe
 
 // read looks for records that are free, first in memory.
 func (s *sharePart) read(c *Core, r *shareRead, then func(c *Core)) {
-	limits := s.limits(c)
 	for !s.gone && !s.reading && !s.part.frozen {
-		m := s.part.Log.Marks()
-		s.rules.LogStarts(m.Start)
-		from, ok := s.rules.Wants(limits)
-		limit := m.High
-		if s.set.committed {
-			limit = m.LastStable
-		}
-		if !ok || from >= limit {
+		from, limit := s.free(c)
+		if r.idle = from >= limit; r.idle {
 			break
 		}
 		if r.lacking > 0 {
@@ -86,6 +80,7 @@ func (s *sharePart) read(c *Core, r *shareRead, then func(c *Core)) {
 			aborted = s.part.Log.Aborted(from, n, nil)
 		}
 		if !s.acquire(c, r, from, c.copied(exts), aborted) {
+			s.offer(c)
 			then(c)
 			return
 		}
@@ -96,6 +91,20 @@ func (s *sharePart) read(c *Core, r *shareRead, then func(c *Core)) {
 		s.wait(r.wait)
 	}
 	then(c)
+}
+
+// free is from where on records may be given, and below which offset.
+func (s *sharePart) free(c *Core) (from, limit int64) {
+	m := s.part.Log.Marks()
+	s.rules.LogStarts(m.Start)
+	switch from, ok := s.rules.Wants(s.limits(c)); {
+	case !ok:
+		return from, from
+	case s.set.committed:
+		return from, m.LastStable
+	default:
+		return from, m.High
+	}
 }
 
 // bytesFrom is how much the log has from an offset on, up to a bound. Who is so far behind that it is not in

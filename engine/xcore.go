@@ -15,7 +15,7 @@ const queueSlots = 512
 // message is what one core tells another.
 type message struct {
 	kind    messageKind
-	index   int32 // in the reads of read
+	number  int32 // as its kind says
 	conn    *conn.Newcomer
 	call    func(c *Core)
 	produce *produceSub
@@ -31,13 +31,13 @@ const (
 	msgProduced                      // they are durable
 	msgRead                          // read the partitions of read
 	msgReadDone                      // here they are
-	msgReadPark                      // the task waits: give the memory back
+	msgReadPark                      // the task waits for that number of bytes: give the memory back
 	msgReadEnd                       // the answer is out: give the memory back
 	msgReadFree                      // read may be used again
 	msgReadNotify                    // a watched partition moved on
 	msgReadRecall                    // as msgReadEnd, and the plan waits for it
 	msgWatch                         // the partitions of read are idle
-	msgMovedOn                       // the one at index is no more
+	msgMovedOn                       // the one of that number is no more
 	msgUnwatch                       // nor are the others
 	msgUnwatched                     // read may be used again
 )

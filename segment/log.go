@@ -77,6 +77,9 @@ type knownState struct {
 	seq     Seq
 }
 
+// Published grows by the bytes that High goes over, as far as they are in memory. Only differences mean something.
+func (l *Log) Published() int64 { return l.highAbs }
+
 // Marks are the log's positions now.
 func (l *Log) Marks() Marks { return l.marks }
 

@@ -3,7 +3,9 @@ package share
 import (
 	"math"
 	"slices"
+	"time"
 
+	"millrace/internal/clock"
 	"millrace/protocol"
 )
 
@@ -19,6 +21,7 @@ type Sessions struct {
 	Max         int    // group.share.max.share.sessions, this core's share
 	Core, Cores uint64 // so that ids are different on all of them
 	last        uint64
+	touched     int // by all
 	all         map[SessionKey]*Session
 }
 
@@ -28,11 +31,34 @@ type SessionKey struct{ Group, Member string }
 // Session is what a member fetches, in the order in which it said so.
 type Session struct {
 	SessionKey
-	ID         uint64
-	Partitions []protocol.TopicPartition
-	Touched    []protocol.TopicPartition // all that it ever had: it may hold records of them
+	ID      uint64
+	Touched []*Fetched // all that it ever had: it may hold records of them
+	Waiting any        // the engine's: the request that looks for records
+
+	partitions []*Fetched
+	index      map[protocol.TopicPartition]*Fetched // of Touched
+	reviewAt   clock.Instant
 	epoch      int32
 	over       bool
+}
+
+// Fetched is a partition of a session.
+type Fetched struct {
+	TP     protocol.TopicPartition
+	Idle   bool // it has nothing for the member, and its owner will say when it may have
+	wanted bool
+}
+
+const (
+	// Bounds of the partitions of one session, which each request goes through, and of a core's: some 100 MB.
+	mostPartitions, mostTogether = 1 << 15, 1 << 20
+	// reviewEach bounds how late an idle partition follows what wakes nobody, as a group's settings.
+	reviewEach = time.Second
+)
+
+// TooLarge says that a session has got more partitions than there is room for. It is to be ended.
+func (s *Sessions) TooLarge(n *Session) bool {
+	return len(n.Touched) > mostPartitions || s.touched > mostTogether
 }
 
 // Len is how many sessions there are.
@@ -56,17 +82,22 @@ func (s *Sessions) Open(k SessionKey, epoch int32, add, forget []protocol.TopicP
 		s.last++
 		n := &Session{SessionKey: k, ID: s.last*s.Cores + s.Core, epoch: 1}
 		if old != nil {
-			old.over, n.Touched = true, old.Touched
+			old.over, n.Touched, n.index = true, old.Touched, old.index
+			for _, p := range old.partitions {
+				p.wanted = false
+			}
+		} else {
+			n.index = map[protocol.TopicPartition]*Fetched{}
 		}
 		s.all[k] = n
-		n.change(add, nil)
+		s.change(n, add, nil)
 		return n, protocol.None
 	}
 	if code := old.next(epoch); code != protocol.None {
 		return nil, code
 	}
 	if epoch != Final {
-		old.change(add, forget)
+		s.change(old, add, forget)
 	}
 	return old, protocol.None
 }
@@ -96,18 +127,24 @@ func (s *Session) next(epoch int32) protocol.Code {
 	return protocol.None
 }
 
-func (s *Session) change(add, forget []protocol.TopicPartition) {
+func (s *Sessions) change(n *Session, add, forget []protocol.TopicPartition) {
 	for _, tp := range add {
-		if !slices.Contains(s.Partitions, tp) {
-			s.Partitions = append(s.Partitions, tp)
+		p := n.index[tp]
+		if p == nil {
+			p = &Fetched{TP: tp}
+			n.index[tp], n.Touched = p, append(n.Touched, p)
+			s.touched++
 		}
-		if !slices.Contains(s.Touched, tp) {
-			s.Touched = append(s.Touched, tp)
+		if !p.wanted {
+			p.wanted, p.Idle, n.partitions = true, false, append(n.partitions, p)
 		}
 	}
-	s.Partitions = slices.DeleteFunc(s.Partitions, func(tp protocol.TopicPartition) bool {
-		return slices.Contains(forget, tp)
-	})
+	for _, tp := range forget {
+		if p := n.index[tp]; p != nil {
+			p.wanted = false
+		}
+	}
+	n.partitions = slices.DeleteFunc(n.partitions, func(p *Fetched) bool { return !p.wanted })
 }
 
 // End ends a session. False: another one has taken its place, or it has ended before.
@@ -116,17 +153,24 @@ func (s *Sessions) End(n *Session) bool {
 		return false
 	}
 	n.over = true
+	s.touched -= len(n.Touched)
 	delete(s.all, n.SessionKey)
 	return true
 }
 
 // Turn is the partitions in another order each time, so that none is always the last.
-func (s *Session) Turn() []protocol.TopicPartition {
-	if len(s.Partitions) == 0 {
+func (s *Session) Turn(now clock.Instant) []*Fetched {
+	if len(s.partitions) == 0 {
 		return nil
 	}
-	at := int(uint32(s.epoch)) % len(s.Partitions)
-	return append(slices.Clone(s.Partitions[at:]), s.Partitions[:at]...)
+	if now >= s.reviewAt {
+		s.reviewAt = now.Add(reviewEach)
+		for _, p := range s.partitions {
+			p.Idle = false
+		}
+	}
+	at := int(uint32(s.epoch)) % len(s.partitions)
+	return slices.Concat(s.partitions[at:], s.partitions[:at])
 }
 
 // Over says whether the session has ended, or another one has taken its place.

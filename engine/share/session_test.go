@@ -33,7 +33,8 @@ func TestSessions(t *testing.T) {
 	if _, code := s.Acknowledge(a, 2); code != protocol.None {
 		t.Error(code)
 	}
-	if n, _ := s.Open(a, 3, list(two), list(one), false); len(n.Partitions) != 1 || len(n.Touched) != 2 || n.Turn()[0] != two {
+	if n, _ := s.Open(a, 3, list(two), list(one), false); len(n.Turn(0)) != 1 || len(n.Touched) != 2 ||
+		n.Turn(0)[0].TP != two {
 		t.Errorf("%+v", n)
 	}
 	if first.epoch = math.MaxInt32; first.next(math.MaxInt32) != protocol.None || first.epoch != 1 {

@@ -1,0 +1,112 @@
+package engine
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/engine/share"
+	"millrace/protocol"
+)
+
+// shareCrowd is members that have found nothing in the partitions 0 and 1, in this order.
+type shareCrowd struct {
+	*rig
+	members  []*shareClient
+	producer int32
+}
+
+func eachShareCrowd(t *testing.T, run func(r shareCrowd)) {
+	for cores := 1; cores <= 3; cores++ {
+		r := shareCrowd{rig: newRig(t, cores)}
+		topic := r.create("t", 2)
+		r.beginShares(topic, 2)
+		for i := range 4 {
+			m := newShareClient(r.rig, i%cores, fmt.Sprint(i), topic)
+			m.wants("", m.fetch(0, 1))
+			r.members = append(r.members, m)
+		}
+		r.producer = r.connect(0)
+		run(r)
+	}
+}
+
+func (r shareCrowd) produce(n int) { r.ask(r.producer, produceRequest("t", 0, records(n, "v"))) }
+
+// await sends a fetch of one record. The function says what has come of it.
+func (c *shareClient) await(minBytes int32) func() string {
+	req := c.request(60_000)
+	req.MinBytes, req.MaxRecords, req.ShareAcquireMode = minBytes, 1, 1
+	c.write(c.fd, formatter.AppendRequest(nil, req, 42))
+	return func() string {
+		if len(c.ends[c.fd].got) == 0 {
+			return "waits"
+		}
+		return c.told(c.answer(c.fd, req))
+	}
+}
+
+// messages counts those between cores.
+func (r *rig) messages() (n uint32) {
+	for _, c := range r.cores {
+		for _, q := range c.to {
+			if q != nil {
+				n += q.tail.Load()
+			}
+		}
+	}
+	return n
+}
+
+func TestShareFetchLeavesIdlePartitionsAlone(t *testing.T) {
+	eachShareCrowd(t, func(r shareCrowd) {
+		before, m := r.messages(), r.members[0]
+		m.wants("", m.fetch())
+		m.wants("0", r.messages()-before)
+		r.produce(1)
+		last := r.members[3]
+		last.wants("0: 0-0 1", last.fetch())
+	})
+}
+
+// No time passes here: an offer goes on by itself from who does not fetch, or leaves something.
+func TestOffersGoFromMemberToMember(t *testing.T) {
+	eachShareCrowd(t, func(r shareCrowd) {
+		a, b, c := r.members[1], r.members[2], r.members[3]
+		ofA, ofB, ofC := a.await(1), b.await(1), c.await(1)
+		r.produce(2)
+		a.wants("0: 0-0 1", ofA())
+		b.wants("0: 1-1 1", ofB())
+		c.wants("waits", ofC())
+		a.acknowledge(0, 0, 0, share.Release)
+		c.wants("0: 0-0 2", ofC())
+	})
+}
+
+func TestOfferThatIsNotTakenRunsOut(t *testing.T) {
+	eachShareCrowd(t, func(r shareCrowd) {
+		a, b := r.members[0], r.members[1]
+		ofA, ofB := a.await(10_000), b.await(1)
+		r.produce(1)
+		b.wants("waits", ofB())
+		r.now.Mono = r.now.Mono.Add(offerLasts)
+		r.run()
+		a.wants("waits", ofA())
+		b.wants("0: 0-0 1", ofB())
+	})
+}
+
+func TestShareSessionHasABound(t *testing.T) {
+	eachShareCrowd(t, func(r shareCrowd) {
+		m, many := r.members[0], make([]int32, 40_000)
+		for i := range many {
+			many[i] = int32(i)
+		}
+		resp := r.ask(m.fd, m.request(0, many...)).(*kmsg.ShareFetchResponse)
+		r.says(resp, protocol.ShareSessionLimitReached)
+		r.produce(1)
+		m.epoch = share.Initial
+		m.wants("0: 0-0 1", m.fetch(0))
+	})
+}
