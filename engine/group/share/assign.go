@@ -21,7 +21,7 @@ type reader struct {
 type spot struct {
 	Place
 	readers []*reader // who may have it, by id
-	holders int
+	holders []*reader
 	wants   int // holders that it should have
 }
 
@@ -43,7 +43,7 @@ func (g *Group) assignment() []*reader {
 	for _, s := range spots { // what was there stays
 		for _, r := range s.readers {
 			last := g.members[r.id].target
-			if s.holders < s.wants && r.count < r.quota && last != nil && last.Has(s.Topic, s.Partition) {
+			if len(s.holders) < s.wants && r.count < r.quota && last != nil && last.Has(s.Topic, s.Partition) {
 				s.give(r)
 			}
 		}
@@ -51,10 +51,10 @@ func (g *Group) assignment() []*reader {
 	next := 0
 	for _, s := range spots {
 		for range s.readers {
-			if s.holders >= s.wants {
+			if len(s.holders) >= s.wants {
 				break
 			}
-			if r := s.readers[next%len(s.readers)]; r.count < r.quota && !r.holds(s) {
+			if r := s.readers[next%len(s.readers)]; r.count < r.quota && !slices.Contains(s.holders, r) {
 				s.give(r)
 			}
 			next++
@@ -128,25 +128,23 @@ func share(all []*reader, spots []*spot) {
 // ceil rounds up, but not for what sums of fractions are beside the number.
 func ceil(x float64) int { return int(math.Ceil(x - 1e-6)) }
 
-func (r *reader) holds(s *spot) bool { return slices.Contains(r.sets[s.Topic], s.Partition) }
-
 func (s *spot) give(r *reader) {
 	r.sets[s.Topic] = append(r.sets[s.Topic], s.Partition)
 	r.count++
-	s.holders++
+	s.holders = append(s.holders, r)
 }
 
 // rest sees to it that nobody is left over.
 func rest(all []*reader, spots []*spot) {
 	for _, s := range spots {
-		if s.holders == 0 {
+		if len(s.holders) == 0 {
 			s.give(slices.MinFunc(s.readers, func(a, b *reader) int { return a.count - b.count }))
 		}
 	}
 	for _, r := range all {
 		var best *spot
 		for _, s := range spots {
-			if r.count == 0 && slices.Contains(s.readers, r) && (best == nil || s.holders < best.holders) {
+			if r.count == 0 && slices.Contains(s.readers, r) && (best == nil || len(s.holders) < len(best.holders)) {
 				best = s
 			}
 		}

@@ -64,6 +64,8 @@ type Group struct {
 	joined  int                        // members with metadata
 	seen    int64                      // version of the topics that the hash is of; -1: none
 	begun   map[protocol.TopicID]int64 // when the states of a topic were to be made, in milliseconds since the epoch
+	readers map[string]int             // how many members subscribe to a topic
+	settled int64                      // version of the topics at which all had a state and a target; -1: none
 	bytes   int
 }
 
@@ -81,6 +83,7 @@ var _ group.Members = (*Group)(nil)
 func New(name string, o *Options) *Group {
 	return &Group{
 		o: o, name: name, members: make(map[string]*member), seen: -1, begun: make(map[protocol.TopicID]int64),
+		readers: make(map[string]int), settled: -1,
 	}
 }
 
@@ -95,6 +98,9 @@ func (g *Group) apply(k record.Key, v record.Value) (before record.Value) {
 		before = record.Swap(&g.states, v)
 	default:
 		before = g.applyMember(k, v)
+	}
+	if k.Kind != record.KindShareCurrent {
+		g.settled = -1
 	}
 	g.bytes += size(k, v) - size(k, before)
 	return before
@@ -111,13 +117,9 @@ func (g *Group) applyMember(k record.Key, v record.Value) (before record.Value) 
 	}
 	switch k.Kind {
 	case record.KindShareMember:
+		g.count(m.info, -1)
 		before = record.Swap(&m.info, v)
-		if before != nil {
-			g.joined--
-		}
-		if m.info != nil {
-			g.joined++
-		}
+		g.count(m.info, 1)
 	case record.KindShareTarget:
 		before = record.Swap(&m.target, v)
 	case record.KindShareCurrent:
@@ -127,6 +129,19 @@ func (g *Group) applyMember(k record.Key, v record.Value) (before record.Value) 
 		delete(g.members, k.ID)
 	}
 	return before
+}
+
+// count takes a member in or out; info may be nil.
+func (g *Group) count(info *record.ShareMember, by int) {
+	if info == nil {
+		return
+	}
+	g.joined += by
+	for _, topic := range info.Topics {
+		if g.readers[topic] += by; g.readers[topic] == 0 {
+			delete(g.readers, topic)
+		}
+	}
 }
 
 // size is what a record takes of the heap, by estimate.
@@ -189,17 +204,7 @@ func (g *Group) targetEpoch() int32 {
 }
 
 // subscribed are the topics that somebody reads, in order.
-func (g *Group) subscribed() []string {
-	all := make(map[string]bool)
-	for _, m := range g.members {
-		if m.info != nil {
-			for _, t := range m.info.Topics {
-				all[t] = true
-			}
-		}
-	}
-	return sorted(all)
-}
+func (g *Group) subscribed() []string { return sorted(g.readers) }
 
 func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
@@ -283,7 +288,7 @@ func (g *Group) Keys() [][]byte {
 }
 
 // Subscribes is part of group.Members.
-func (g *Group) Subscribes(topic string) bool { return slices.Contains(g.subscribed(), topic) }
+func (g *Group) Subscribes(topic string) bool { return g.readers[topic] > 0 }
 
 // MayCommit is part of group.Members: share groups have no offsets of this kind.
 func (g *Group) MayCommit(group.Commits) protocol.Code { return protocol.GroupIdNotFound }

@@ -90,7 +90,7 @@ func (g *Group) Heartbeat(t *group.Turn, c group.Client, r *kmsg.ShareGroupHeart
 		m = g.members[id]
 	}
 	set := g.o.Config(g.name)
-	bumped := g.follow(t, !slices.Equal(topics, info.Topics) || g.idle())
+	bumped := g.follow(t, !slices.Equal(topics, info.Topics) || g.settled != g.o.Version() && g.idle())
 	g.retarget(t, set.AssignmentInterval.Milliseconds())
 	g.reconcile(t, m, bumped)
 	t.Timer(id, set.SessionTimeout)
@@ -100,7 +100,20 @@ func (g *Group) Heartbeat(t *group.Turn, c group.Client, r *kmsg.ShareGroupHeart
 	if r.MemberEpoch == Join || r.SubscribedTopicNames != nil || !now.Equal(before.Assignment) {
 		resp.Assignment = answer(now.Assignment)
 	}
-	return resp, g.begin(t)
+	return resp, g.settle(t)
+}
+
+// settle is begin, unless nothing has changed since all was in order: it goes through every partition.
+func (g *Group) settle(t *group.Turn) *Begin {
+	version := g.o.Version()
+	if g.settled == version {
+		return nil
+	}
+	b := g.begin(t)
+	if len(g.known().Initializing) == 0 && !g.idle() {
+		g.settled = version
+	}
+	return b
 }
 
 func (m *member) has() record.ShareCurrent {
@@ -245,9 +258,10 @@ func (g *Group) reconcile(t *group.Turn, m *member, changed bool) {
 		next.Previous = now.Epoch
 	}
 	if m.target != nil {
+		reads := setOf(m.info.Topics)
 		next.Assignment = m.target.Keep(func(id protocol.TopicID, _ int32) bool {
 			name, _, ok := g.o.Topics.ByID(id)
-			return ok && slices.Contains(m.info.Topics, name)
+			return ok && reads[name]
 		})
 	}
 	if m.current == nil || next.Epoch != now.Epoch || next.Previous != now.Previous || !next.Equal(now.Assignment) {

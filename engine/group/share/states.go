@@ -35,16 +35,12 @@ func union(list []record.Named, more []record.Named) []record.Named {
 // without takes partitions out of a list of topics; those without any go.
 func without(list []record.Named, less []record.Named) []record.Named {
 	var all []record.Named
+	by := byTopic(less)
 	for _, t := range list {
-		var gone []int32
-		for i := range less {
-			if less[i].Topic == t.Topic {
-				gone = less[i].Partitions
-			}
-		}
+		gone := setOf(by[t.Topic])
 		var left []int32
 		for _, n := range t.Partitions {
-			if !slices.Contains(gone, n) {
+			if !gone[n] {
 				left = append(left, n)
 			}
 		}
@@ -56,9 +52,27 @@ func without(list []record.Named, less []record.Named) []record.Named {
 }
 
 func drop(list []record.Named, topics []record.Named) []record.Named {
+	by := byTopic(topics)
 	return slices.DeleteFunc(slices.Clone(list), func(t record.Named) bool {
-		return slices.ContainsFunc(topics, func(o record.Named) bool { return o.Topic == t.Topic })
+		_, named := by[t.Topic]
+		return named
 	})
+}
+
+func byTopic(list []record.Named) map[protocol.TopicID][]int32 {
+	by := make(map[protocol.TopicID][]int32, len(list))
+	for _, t := range list {
+		by[t.Topic] = t.Partitions
+	}
+	return by
+}
+
+func setOf[T comparable](list []T) map[T]bool {
+	set := make(map[T]bool, len(list))
+	for _, v := range list {
+		set[v] = true
+	}
+	return set
 }
 
 func (g *Group) known() record.ShareStates {
@@ -79,17 +93,17 @@ func (g *Group) begin(t *group.Turn) *Begin {
 		if !ok {
 			continue
 		}
-		has := now.Initialized
-		if at, begun := g.begun[id]; begun && clock.Within(t.Now.Wall, at, g.o.Retry.Milliseconds()) {
-			has = union(has, now.Initializing)
-		}
 		all := record.Named{Topic: id, Name: name}
 		for n := range count {
 			all.Partitions = append(all.Partitions, n)
 		}
-		more = append(more, without([]record.Named{all}, has)...)
+		more = append(more, all)
 	}
-	if len(more) == 0 {
+	lately := slices.DeleteFunc(slices.Clone(now.Initializing), func(n record.Named) bool {
+		at, begun := g.begun[n.Topic]
+		return !begun || !clock.Within(t.Now.Wall, at, g.o.Retry.Milliseconds())
+	})
+	if more = without(without(more, now.Initialized), lately); len(more) == 0 {
 		return nil
 	}
 	return g.start(t, more, nil)
