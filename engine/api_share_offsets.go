@@ -154,18 +154,19 @@ func (c *Core) deleteShareOffsets(rq *request.Request, req *kmsg.DeleteShareGrou
 			refuse(on, code)
 			return
 		}
-		known := m.(*shares.Group).States()
+		known, named := make(map[string]record.Named), make(map[string]bool)
+		for _, n := range slices.Backward(m.(*shares.Group).States()) {
+			known[n.Name] = n
+		}
 		var topics []record.Named
 		for _, t := range req.Topics {
 			row := kmsg.NewDeleteShareGroupOffsetsResponseTopic()
 			row.Topic = t.Topic
-			i := slices.IndexFunc(known, func(n record.Named) bool { return n.Name == t.Topic })
-			if i < 0 {
+			if n, ok := known[t.Topic]; !ok {
 				row.ErrorCode = int16(protocol.UnknownTopicOrPartition)
 				row.ErrorMessage = errorText(protocol.UnknownTopicOrPartition)
-			} else {
-				row.TopicID = known[i].Topic
-				topics = append(topics, known[i])
+			} else if row.TopicID = n.Topic; !named[t.Topic] {
+				topics, named[t.Topic] = append(topics, n), true
 			}
 			resp.Topics = append(resp.Topics, row)
 		}

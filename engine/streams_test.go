@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -92,5 +94,26 @@ func TestStreamsTopicsThatCannotBe(t *testing.T) {
 	r.now.Mono, r.now.Wall = r.now.Mono.Add(11*time.Second), r.now.Wall+11_000
 	if why(); len(r.cores[0].groups.streams.failed) != 1 {
 		t.Error("nobody tries again")
+	}
+}
+
+// A small request must not ask for work or memory without end.
+func TestTopologiesHaveBounds(t *testing.T) {
+	type subtopology = kmsg.StreamsGroupHeartbeatRequestTopologySubtopology
+	r := newRig(t, 1)
+	r.create("t", 200)
+	r.create(admin.OffsetsTopic, 1)
+	wide, deep, fd := streamsJoin("wide", -1), streamsJoin("deep", -1), r.connect(0)
+	for i, from := 999, "deep-words"; i >= 400; i-- {
+		id := strconv.Itoa(i)
+		wide.Topology.Subtopologies = append(wide.Topology.Subtopologies,
+			subtopology{SubtopologyID: id, SourceTopics: []string{"t"}})
+		deep.Topology.Subtopologies = append(deep.Topology.Subtopologies, subtopology{SubtopologyID: id,
+			RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: from}}, RepartitionSinkTopics: []string{id}})
+		from = id
+	}
+	r.says(r.ask(fd, deep), protocol.StreamsInvalidTopology)
+	if got := r.ask(fd, wide).(*kmsg.StreamsGroupHeartbeatResponse); !strings.Contains(fmt.Sprint(got.Status), "more than") {
+		t.Errorf("%+v", got)
 	}
 }

@@ -85,12 +85,20 @@ func editValue(values map[string]string, e ConfigEdit) {
 // EditList is Append and Subtract on a comma-separated list: the order stays, what is
 // already there is not added twice.
 func EditList(list string, op ConfigOp, items string) string {
-	have := splitList(list)
-	for _, it := range splitList(items) {
-		if op == OpSubtract {
-			have = slices.DeleteFunc(have, func(o string) bool { return o == it })
-		} else if !slices.Contains(have, it) {
-			have = append(have, it)
+	have, given := splitList(list), splitList(items)
+	named := make(map[string]bool)
+	for _, it := range given {
+		named[it] = true
+	}
+	if op == OpSubtract {
+		return strings.Join(slices.DeleteFunc(have, func(it string) bool { return named[it] }), ",")
+	}
+	for _, it := range have {
+		delete(named, it)
+	}
+	for _, it := range given {
+		if named[it] {
+			have, named[it] = append(have, it), false
 		}
 	}
 	return strings.Join(have, ",")

@@ -24,6 +24,9 @@ type joining struct {
 	req    *kmsg.JoinGroupRequest
 }
 
+// mostProtocols bounds a member's, each of which is compared with those of others. Clients have up to four.
+const mostProtocols = 64
+
 // Join answers JoinGroup, now or when the rebalance is through.
 func (c *Coordinator) Join(now clock.Now, tok Token, client Client,
 	req *kmsg.JoinGroupRequest, out *Effects) {
@@ -40,6 +43,9 @@ func (c *Coordinator) join(j *joining) {
 		return
 	case session < c.o.MinSessionTimeout || session > c.o.MaxSessionTimeout:
 		c.refuseJoin(j, req.MemberID, protocol.InvalidSessionTimeout)
+		return
+	case len(req.Protocols) > mostProtocols:
+		c.refuseJoin(j, req.MemberID, protocol.InconsistentGroupProtocol)
 		return
 	}
 	p, g, code := c.find(req.Group)

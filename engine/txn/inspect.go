@@ -37,7 +37,7 @@ func (c *Coordinator) Describe(id string) kmsg.DescribeTransactionsResponseTrans
 type Filter struct {
 	Unknown   []string // states that there are not, for UnknownStateFilters
 	states    []Status // nil: all
-	producers []int64  // none: all
+	producers []int64  // in order; none: all
 	longer    int64    // than so many ms, negative: all
 	ids       *regexp.Regexp
 }
@@ -45,13 +45,15 @@ type Filter struct {
 // NewFilter reads a request once for all cores. The code is INVALID_REGULAR_EXPRESSION for a pattern
 // that RE2 does not take.
 func NewFilter(req *kmsg.ListTransactionsRequest) (f Filter, code protocol.Code) {
-	f.producers, f.longer = slices.Clone(req.ProducerIDFilters), req.DurationFilterMillis
+	f.producers, f.longer = slices.Sorted(slices.Values(req.ProducerIDFilters)), req.DurationFilterMillis
 	for _, name := range req.StateFilters {
 		at := slices.Index(statusNames[:], name)
 		if at < 0 {
 			f.Unknown = append(f.Unknown, strings.Clone(name))
 		}
-		f.states = append(f.states, Status(at)) // one that there is not matches nothing
+		if !slices.Contains(f.states, Status(at)) {
+			f.states = append(f.states, Status(at)) // one that there is not matches nothing
+		}
 	}
 	if p := req.TransactionalIDPattern; p != nil && *p != "" {
 		re, err := regexp.Compile(*p)
@@ -74,9 +76,10 @@ func (f *Filter) named(id string) bool {
 }
 
 func (f *Filter) passes(t *transaction, now int64) bool {
+	_, listed := slices.BinarySearch(f.producers, t.producer)
 	return t.known &&
 		(len(f.states) == 0 || slices.Contains(f.states, t.status)) &&
-		(len(f.producers) == 0 || slices.Contains(f.producers, t.producer)) &&
+		(len(f.producers) == 0 || listed) &&
 		(f.longer < 0 || now-t.start > f.longer) &&
 		f.named(t.id)
 }

@@ -114,8 +114,8 @@ func newAssigning(parts []part, members []Member, standbys int) *assigning {
 
 // had notes who had tasks until now, of those that there still are.
 func (a *assigning) had(was [][]int32, t record.Subtasks, member int32) {
-	i := slices.IndexFunc(a.parts, func(p part) bool { return p.ID == t.Subtopology })
-	if i < 0 {
+	i, ok := findPart(a.parts, t.Subtopology)
+	if !ok {
 		return
 	}
 	for _, n := range t.Partitions {

@@ -57,12 +57,14 @@ func checkTopics(r *Request) *refusal {
 		return nil
 	}
 	var own, invalid []string
+	seen := make(map[string]bool)
 	note := func(name string) {
-		if slices.Contains(internal, name) && !slices.Contains(own, name) {
-			own = append(own, name)
-		}
-		if !raftmeta.ValidTopicName(name) && !slices.Contains(invalid, name) {
-			invalid = append(invalid, name)
+		switch {
+		case seen[name]:
+		case slices.Contains(internal, name):
+			own, seen[name] = append(own, name), true
+		case !raftmeta.ValidTopicName(name):
+			invalid, seen[name] = append(invalid, name), true
 		}
 	}
 	for i := range r.Topology.Subtopologies {

@@ -40,9 +40,13 @@ type part struct {
 	tasks int32
 }
 
+func findPart(parts []part, id string) (int, bool) {
+	return slices.BinarySearchFunc(parts, id, func(a part, id string) int { return strings.Compare(a.ID, id) })
+}
+
 // of finds a subtopology.
 func (p *plan) of(id string) *part {
-	i, ok := slices.BinarySearchFunc(p.parts, id, func(a part, id string) int { return strings.Compare(a.ID, id) })
+	i, ok := findPart(p.parts, id)
 	if !ok {
 		return nil
 	}
@@ -124,6 +128,9 @@ func (w *planner) partitions(name string) int32 {
 	return w.counts[name]
 }
 
+// mostRounds bounds how often records may flow to a subtopology with a lesser id: each time all are gone through again.
+const mostRounds = 64
+
 // repartition decides on the partitions of the topics through which subtopologies feed others: as many
 // as the application says, or else as the largest topic that what is written comes from.
 func (w *planner) repartition() (never string) {
@@ -134,22 +141,23 @@ func (w *planner) repartition() (never string) {
 			}
 		}
 	}
-	for open := true; open; {
+	for open, round := true, 1; open; round++ {
 		progress := false
 		open = false
 		for _, s := range w.subs {
+			n := w.written(s)
 			for _, sink := range s.Sinks {
 				if w.counts[sink] > 0 {
 					continue
 				}
-				if n := w.written(s); n > 0 {
+				if n > 0 {
 					w.counts[sink], progress = n, true
 				} else {
 					open = true
 				}
 			}
 		}
-		if open && !progress {
+		if open && (!progress || round == mostRounds) {
 			return "Failed to compute number of partitions for all repartition topics. " +
 				"There may be loops in the topology that cannot be resolved."
 		}
@@ -259,11 +267,18 @@ func (w *planner) changelogs() (never string) {
 	return ""
 }
 
+// mostTasks bounds an assignment: a few bytes of a request name a subtopology with thousands.
+const mostTasks = 100_000
+
 // finish makes the plan, if the internal topics that are there already are as they have to be.
 func (w *planner) finish(p *plan) *wrong {
-	missing := make(map[string]record.TopicInfo)
+	missing, tasks := make(map[string]record.TopicInfo), 0
 	for _, s := range w.subs {
-		p.parts = append(p.parts, part{s, w.width(s)})
+		n := w.width(s)
+		if tasks += int(n); tasks > mostTasks {
+			return badly("The topology has more than %d tasks.", mostTasks)
+		}
+		p.parts = append(p.parts, part{s, n})
 		for _, t := range slices.Concat(s.Repartitions, s.Changelogs) {
 			if t.Partitions == 0 {
 				t.Partitions = w.counts[t.Name]

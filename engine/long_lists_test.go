@@ -1,0 +1,159 @@
+package engine
+
+import (
+	"fmt"
+	"reflect"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sys/unix"
+
+	"millrace/protocol"
+)
+
+// listsOf calls visit with each list in a value, and in the first element of each.
+func listsOf(v reflect.Value, path string, visit func(path string, list reflect.Value)) {
+	switch v = reflect.Indirect(v); {
+	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() != reflect.Uint8 && v.Len() > 0:
+		visit(path, v)
+		if v.Len() > 0 {
+			listsOf(v.Index(0), path, visit)
+		}
+	case v.Kind() == reflect.Struct:
+		for field, f := range v.Fields() {
+			if field.IsExported() {
+				listsOf(f, path+"."+field.Name, visit)
+			}
+		}
+	}
+}
+
+// distinguish makes the i-th element of a list differ from the others in its names and its first number.
+func distinguish(v reflect.Value, i int) {
+	switch v.Kind() {
+	case reflect.Int32, reflect.Int64:
+		v.SetInt(int64(i))
+	case reflect.String:
+		v.SetString(fmt.Sprintf("t%06d", i))
+	case reflect.Array:
+		v.Set(reflect.ValueOf([16]byte{byte(i), byte(i >> 8), byte(i >> 16), 1}))
+	case reflect.Pointer:
+		if v.Type().Elem().Kind() == reflect.String {
+			v.Set(reflect.New(v.Type().Elem()))
+			distinguish(v.Elem(), i)
+		}
+	case reflect.Struct:
+		for field, f := range v.Fields() {
+			if field.IsExported() && (field.Index[0] == 0 || !f.CanInt()) {
+				distinguish(f, i)
+			}
+		}
+	}
+}
+
+// plausibleFields get requests beyond their first checks.
+var plausibleFields = map[string]int64{"Acks": 1, "ResourceType": 2, "ResourcePatternType": 3, "Operation": 3,
+	"PermissionType": 3, "SessionTimeoutMillis": 30_000, "RebalanceTimeoutMillis": 30_000, "Generation": -1,
+	"ReplicaID": -1, "MaxRecords": 1, "MaxBytes": 1000, "ResponsePartitionLimit": 1000}
+
+func makePlausible(v reflect.Value) {
+	if v = reflect.Indirect(v); v.Kind() != reflect.Struct {
+		return
+	}
+	for name, n := range plausibleFields {
+		if f := v.FieldByName(name); f.CanInt() {
+			f.SetInt(n)
+		}
+	}
+}
+
+// longRequest has n elements in the list at a path, one in those around it, and no others.
+func longRequest(k protocol.Key, id protocol.TopicID, at string, n int) kmsg.Request {
+	req := kmsg.RequestForKey(int16(k))
+	v := reflect.ValueOf(req).Elem()
+	aboutT(v, id)
+	makePlausible(v)
+	listsOf(v, "", func(path string, list reflect.Value) {
+		if makePlausible(list.Index(0)); !strings.HasPrefix(at+".", path+".") {
+			list.SetLen(0)
+		}
+	})
+	switch req := req.(type) {
+	case *kmsg.JoinGroupRequest:
+		req.MemberID = ""
+	case *kmsg.OffsetCommitRequest:
+		req.MemberID, req.InstanceID = "", nil
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		req.ServerAssignor = nil
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		req.InstanceID, req.TaskOffsets, req.TaskEndOffsets = nil, nil, nil
+		for i := range req.Topology.Subtopologies {
+			req.Topology.Subtopologies[i].SourceTopics = []string{"t"}
+		}
+	case *kmsg.CreateTopicsRequest:
+		if req.ValidateOnly = true; len(req.Topics) > 0 {
+			req.Topics[0].Topic, req.Topics[0].NumPartitions, req.Topics[0].ReplicationFactor = "new", -1, -1
+		}
+	}
+	listsOf(v, "", func(path string, list reflect.Value) {
+		for i := 1; i < n && path == at; i++ {
+			list.Set(reflect.Append(list, list.Index(0)))
+			distinguish(list.Index(i), i)
+		}
+	})
+	req.SetVersion(protocol.VersionsOf(k).Max)
+	return req
+}
+
+func threadTime() time.Duration {
+	var ts unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &ts) // every Linux has it
+	return time.Duration(ts.Nano())
+}
+
+// costOf is the processor time that a new broker takes for a request, sent twice: the second meets what the first left.
+func costOf(t *testing.T, k protocol.Key, path string, n int) time.Duration {
+	r, fd := newAdminRig(t, 1)
+	frame := formatter.AppendRequest(nil, longRequest(k, r.create("t", 1), path, n), 1)
+	for kind, key := range []string{"t", "t", "t:AAAAAAAAAAAAAAAAAAAAAQ:0"} {
+		r.ask(fd, &kmsg.FindCoordinatorRequest{Version: 6, CoordinatorType: int8(kind), CoordinatorKeys: []string{key}})
+	}
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	began := threadTime()
+	for range 2 {
+		fd = r.connect(0)
+		r.write(fd, frame)
+		r.pass(4)
+	}
+	return threadTime() - began
+}
+
+// A core that compares each element of a list with all others stands still for a minute. Ten times as many then cost a
+// hundred times as much.
+func TestCostIsLinearInEveryList(t *testing.T) {
+	const long, harmless, mostTimes = 20_000, 400 * time.Millisecond, 35
+	for k := range protocol.Key(protocol.KeyCount) {
+		if apis[k].serve == nil {
+			continue
+		}
+		all := reflect.ValueOf(kmsg.RequestForKey(int16(k))).Elem()
+		aboutT(all, protocol.TopicID{})
+		listsOf(all, "", func(path string, _ reflect.Value) {
+			t.Run(k.String()+path, func(t *testing.T) {
+				for range 3 { // the machine can only add to a cost
+					cost := costOf(t, k, path, long)
+					if t.Log(cost); cost < harmless || cost < mostTimes*costOf(t, k, path, long/10) {
+						return
+					}
+				}
+				t.Error("the cost grows faster than the list")
+			})
+		})
+	}
+}
