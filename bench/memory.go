@@ -187,16 +187,15 @@ func (b *brokers) smallBatches() *record.Load {
 		goal(record.CPUPerGB, 1.05), goal(record.Bytes, 1))
 }
 
-// sparse is measured in its second run: the first has made the files, and warmed a JVM.
-func (b *brokers) sparse(name, how, client string) *record.Load {
+// followed is a load with consumers at the end. Its second run counts: the first makes files, and warms a JVM.
+func (b *brokers) followed(name, title string) *record.Load {
 	measure := b.afresh(name, func(ctx context.Context, p *phases, _ *record.Load) (*record.Sample, error) {
-		if _, err := p.run(ctx, "sparse", "--client", client); err != nil {
+		if _, err := p.run(ctx, name); err != nil {
 			return nil, err
 		}
-		return p.run(ctx, "sparse", "--client", client)
+		return p.run(ctx, name)
 	})
-	return alone(0, name, "200 messages/s over 3 000 partitions, fetched "+how,
-		"bin/loadgen run bench/scenarios/"+shortFile+" --only sparse --client "+client, both, measure,
+	return alone(0, name, title, "bin/loadgen run bench/scenarios/"+shortFile+" --only "+name, both, measure,
 		goal(record.Cores), goal(record.EndToEnd50), goal(record.EndToEnd99))
 }
 

@@ -172,6 +172,5 @@ func (c *Core) publish(p *partition, high int64) {
 		c.replicas.Published(&p.Replica)
 	}
 	p.commits.settle(c, high, protocol.None)
-	released := was.LastStable < min(was.High, p.Log.Marks().LastStable)
-	c.reads.grown(c, p, int(p.Log.Published()-published), released)
+	c.reads.grown(c, p, was, int(p.Log.Published()-published))
 }

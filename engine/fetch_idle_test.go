@@ -242,3 +242,15 @@ func TestIdleSessionHasAMinimumOfNothing(t *testing.T) {
 	req.MinBytes = 0
 	f.says(f.ask(f.fd, req))
 }
+
+func TestWideFetchTakesWhatHasNotWokenIt(t *testing.T) {
+	f := newWideFetcher(t, 1, 13, -1)
+	f.sent.MinBytes = 1 << 20
+	f.write(f.fd, formatter.AppendRequest(nil, f.sent, 42))
+	f.produce(0)
+	f.produce(1)
+	f.pass(time.Millisecond * fetcherWait)
+	if f.receive(); f.behind() {
+		t.Error("a record is not delivered")
+	}
+}

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/replication"
@@ -49,7 +51,7 @@ func (b *readTable) serve(c *Core, s *readSub) {
 	}
 	for i := range s.reads {
 		r := &s.reads[i]
-		if r.atEnd && r.watch != nil && !s.watchAll && len(s.reads) >= wideFrom {
+		if r.atEnd && r.watch != nil && !r.grown && len(s.reads) >= wideFrom {
 			continue // another one has woken the plan
 		}
 		r.unwatch()
@@ -212,7 +214,7 @@ func (b *readTable) readCold(c *Core, s *readSub, i int, r segment.Result) {
 // watch parks a read on its partition.
 func (b *readTable) watch(s *readSub, i int, part *partition) {
 	r := &s.reads[i]
-	r.watch, r.slot = part, len(part.watchers)
+	r.watch, r.slot, r.grown = part, len(part.watchers), false
 	part.watchers = append(part.watchers, watcher{s, i})
 }
 
@@ -238,13 +240,17 @@ func (b *readTable) wake(c *Core, part *partition) {
 	}
 }
 
-// grown is wake for a partition that only has so many bytes more: who needs more than that sleeps on. released: older
-// ones have become stable, too.
-func (b *readTable) grown(c *Core, part *partition, bytes int, released bool) {
+// grown is wake for a partition whose High has gone over so many bytes. Who needs more, or cannot read them before
+// their transaction ends, sleeps on.
+func (b *readTable) grown(c *Core, part *partition, was segment.Marks, bytes int) {
 	c.eachShare(part, (*sharePart).offer)
-	for i := len(part.watchers) - 1; i >= 0; i-- {
-		w := part.watchers[i]
-		if w.sub.lacking -= bytes; w.sub.lacking <= 0 || released && w.sub.reads[w.read].stable {
+	stable := part.Log.Marks().LastStable
+	for _, w := range slices.Backward(part.watchers) { // the last takes the place of one that ends
+		r := &w.sub.reads[w.read]
+		if r.grown = true; r.stable && stable == was.LastStable {
+			continue
+		}
+		if w.sub.lacking -= bytes; w.sub.lacking <= 0 || r.stable && was.LastStable < was.High { // older bytes, too
 			w.wake(c)
 		}
 	}

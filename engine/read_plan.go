@@ -90,6 +90,7 @@ type partitionRead struct {
 	first    bool   // and before those of any other partition
 	sent     bool   // they went into the answer
 	atEnd    bool   // see partition.endsAt
+	grown    bool   // while it was watched
 	bytes    int
 	watch    *partition // parked here
 	slot     int        // index in its watchers

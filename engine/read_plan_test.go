@@ -124,6 +124,10 @@ func TestMinimumOfBytesIsMadeByACommit(t *testing.T) {
 	if r.write(fd, formatter.AppendRequest(nil, get, 42)); len(r.ends[fd].got) > 0 {
 		t.Fatal("it does not wait")
 	}
+	part := r.cores[r.cores[0].topics.byName["t"].parts[0].core].topics.byName["t"].parts[0].part
+	if r.says(r.ask(c.fd, c.request([]int32{0}, 200))); part.watchers[0].sub.reads[0].high != 201 {
+		t.Error("it is read again for records that it cannot have")
+	}
 	c.end(true)
 	r.says(r.answer(fd, get))
 }

@@ -61,6 +61,10 @@ loads:
   # Consumers of many partitions of which few have news, as a mirror or a sink is. franz-go has fetch sessions.
   - {name: sparse, mode: e2e, client: franz, assign: direct, topic: sparse, create: true, partitions: 3000, rate: 200,
      warmup: 5s, duration: 10s}
+  - {name: sparse-full, mode: e2e, topic: sparse, create: true, partitions: 3000, rate: 200, warmup: 5s, duration: 10s}
+  # Consumers that wait for large answers.
+  - {name: min-bytes, mode: e2e, topic: waited, create: true, partitions: 128, connections: 4, rate: 4000, groups: 4,
+     fetch-min-bytes: 256KiB, warmup: 5s, duration: 10s}
   - {name: pile, mode: produce, topic: piled, create: true, partitions: 32, connections: 4, in-flight: 64, batch: 64,
      warmup: 0s, duration: 20m, max-bytes: 20GB}
   - {name: catch-up, mode: consume, topic: piled, consumers: 4, from: start, fetch-bytes: 50MiB, partition-bytes: 1MiB,
