@@ -157,3 +157,21 @@ func TestCostIsLinearInEveryList(t *testing.T) {
 		})
 	}
 }
+
+// Some tens of kilobytes asked for gigabytes, where each element got a key or a message with the name in it.
+func TestLongNameBeforeALongList(t *testing.T) {
+	r := newRig(t, 1)
+	for length, served := range map[int]bool{249: true, 30_000: false} {
+		name := strings.Repeat("x", length)
+		for k, path := range map[protocol.Key]string{protocol.DescribeProducers: ".Topics.Partitions",
+			protocol.Fetch: ".Topics.Partitions", protocol.DescribeShareGroupOffsets: ".Groups.Topics.Partitions"} {
+			req, fd := longRequest(k, protocol.TopicID{}, path, 1000), r.connect(0)
+			req.SetVersion(protocol.VersionsOf(k).Min)
+			reflect.ValueOf(req).Elem().FieldByName(strings.Split(path, ".")[1]).Index(0).Field(0).SetString(name)
+			r.write(fd, formatter.AppendRequest(nil, req, 1))
+			if r.pass(1); (len(r.ends[fd].got) > 0) != served {
+				t.Errorf("%v with a name of %d bytes: %d bytes of an answer", k, length, len(r.ends[fd].got))
+			}
+		}
+	}
+}

@@ -24,6 +24,9 @@ const (
 	// together. Kafka 4.4 allows a million in each array; but an element costs its sender one byte, and the broker up
 	// to a kilobyte of the heap and some microseconds of a core.
 	MaxElements = 100_000
+	// MaxRepeated bounds the bytes of the longest name before an array, times its elements, over all arrays: keys and
+	// messages have that name for each element. Names of topics, 249 bytes at most, cannot reach it.
+	MaxRepeated = 256 * MaxElements
 	// MaxTags is Kafka 4.4's limit for one tag buffer.
 	MaxTags = 10_000
 	// maxString is how long a string may be, also where its length is written as a number
@@ -80,6 +83,8 @@ type walker struct {
 	version  int16
 	flexible bool
 	elements int
+	name     int64 // the longest string so far in the structures around
+	repeated int64
 	err      error
 }
 
@@ -138,7 +143,7 @@ func (w *walker) length(width int, nullable bool) int64 {
 }
 
 func (w *walker) structure(fields []shape) {
-	tags := 0
+	tags, outer := 0, w.name
 	for i := range fields {
 		f := &fields[i]
 		if w.version < f.low || w.version > f.high {
@@ -153,6 +158,7 @@ func (w *walker) structure(fields []shape) {
 	if w.flexible {
 		w.tags(fields, tags)
 	}
+	w.name = outer
 }
 
 func (w *walker) value(s *shape) {
@@ -167,6 +173,7 @@ func (w *walker) value(s *shape) {
 		if n > maxString {
 			w.fail(ErrMalformed)
 		}
+		w.name = max(w.name, n)
 		w.skip(n)
 	case kindBytes:
 		w.skip(max(w.length(4, s.nullable), 0))
@@ -194,7 +201,8 @@ func (w *walker) array(s *shape) {
 		return
 	}
 	w.elements += int(n)
-	if w.elements > MaxElements && !mutant.AnyEntries {
+	w.repeated += n * w.name
+	if (w.elements > MaxElements || w.repeated > MaxRepeated) && !mutant.AnyEntries {
 		w.fail(ErrTooMany)
 		return
 	}

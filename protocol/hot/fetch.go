@@ -31,6 +31,7 @@ type FetchRequest struct {
 	ForgottenTopic     FetchTopic
 	ForgottenPartition int32
 
+	repeated    int // for Parse: see protocol.MaxRepeated
 	version     int16
 	flexible    bool
 	start       reader // at the first topic
@@ -94,7 +95,7 @@ func (q *FetchRequest) Parse(version int16, body []byte) error {
 	if q.flexible {
 		q.parseTags()
 	}
-	if q.r.bad || q.Partitions > maxElements {
+	if q.r.bad || q.Partitions > maxElements || q.repeated > protocol.MaxRepeated {
 		*q = FetchRequest{}
 		return ErrMalformed
 	}
@@ -206,6 +207,7 @@ func (q *FetchRequest) readTopic(r *reader, t *FetchTopic, minPartition int) {
 		t.Name = r.string(q.flexible)
 	}
 	t.Partitions = r.count(q.flexible, minPartition)
+	q.repeated += len(t.Name) * t.Partitions
 }
 
 // NextPartition moves to the next partition of the topic.
