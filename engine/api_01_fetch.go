@@ -134,10 +134,10 @@ func (t *fetchTask) ask(c *Core) {
 	if !t.ticketed {
 		return
 	}
+	var top *topic
 	for p := t.ticket.First(); p != nil; p = p.Next() {
 		it := fetchItem{part: p, core: int32(c.id), read: -1}
-		var top *topic
-		if top, it.code = c.fetchedTopic(p); t.by.view != nil && t.by.mayNotRead(top, p) {
+		if top, it.code = c.fetchedTopic(p, top); t.by.view != nil && t.by.mayNotRead(top, p) {
 			it.code = protocol.TopicAuthorizationFailed
 		} else if top != nil {
 			it.core, it.read = t.want(c, &top.parts[p.Want.Index], partitionRead{
@@ -153,13 +153,17 @@ func (t *fetchTask) ask(c *Core) {
 
 // fetchedTopic finds the topic of a session's partition, or says why there is none. A
 // session by topic id keeps the name that it found first, and so tells a topic that was
-// deleted, or made again, from one that it never knew.
-func (k *cluster) fetchedTopic(p *session.Partition) (*topic, protocol.Code) {
-	top, name := k.topics.byID[p.TopicID], p.Resolved
+// deleted, or made again, from one that it never knew. likely is that of the partition before, or nil.
+func (k *cluster) fetchedTopic(p *session.Partition, likely *topic) (*topic, protocol.Code) {
+	top, name := likely, p.Resolved
+	if len(p.Topic) == 0 && (top == nil || top.meta.ID != p.TopicID) {
+		top = k.topics.byID[p.TopicID]
+	}
 	switch {
 	case len(p.Topic) > 0:
-		name = p.Topic
-		top = k.topics.byName[name]
+		if name = p.Topic; top == nil || top.meta.Name != name {
+			top = k.topics.byName[name]
+		}
 	case top != nil:
 		p.Resolved = top.meta.Name
 	case name == "":

@@ -59,7 +59,7 @@ const fromFollowers = 11
 
 // mayRead says why a partition is not read. A follower that falls behind sends its readers back to the leader.
 func (c *Core) mayRead(p *partition, followers bool) protocol.Code {
-	if followers && p.Follows() && slices.Contains(p.Meta().ISR, c.cfg.NodeID) {
+	if followers && !p.Leads() && p.Follows() && slices.Contains(p.Meta().ISR, c.cfg.NodeID) {
 		return protocol.None
 	}
 	return p.fault()

@@ -64,6 +64,8 @@ type Cache struct {
 	random     uint64
 	pools      [len(pooled)][]*session
 	names      map[string]string
+	topics     uint32          // that readDistinct has met
+	lastIn     [1 << 14]uint32 // by partition number: which of them had it last
 }
 
 // New returns an empty cache. The zero values of Slots, MaxPartitions and EvictAfter
@@ -116,7 +118,7 @@ func (c *Cache) Open(now clock.Instant, version int16, q *hot.FetchRequest) (Tic
 		c.remove(s)
 		return Ticket{s: c.transient(byID, 0), full: true}, protocol.None
 	}
-	if c.partitions-s.counted+s.n > c.o.MaxPartitions { // I5
+	if c.partitions-s.counted+s.n > c.o.MaxPartitions || s.longNames { // I5
 		c.remove(s)
 		return Ticket{}, protocol.FetchSessionIdNotFound // it goes on with full requests
 	}
@@ -129,8 +131,12 @@ func (c *Cache) openFull(now clock.Instant, byID bool, q *hot.FetchRequest) Tick
 		c.remove(old)
 	}
 	s := c.transient(byID, q.Partitions)
-	c.read(s, q)
-	if q.SessionEpoch == Initial && c.makeRoom(now, q.ReplicaID >= 0, s.n) {
+	if q.SessionEpoch == Initial || !c.readDistinct(s, q) {
+		s.reset()
+		q.Rewind()
+		c.read(s, q)
+	}
+	if q.SessionEpoch == Initial && !s.longNames && c.makeRoom(now, q.ReplicaID >= 0, s.n) {
 		s.id, s.epoch = c.newID(), 1
 		s.privileged = q.ReplicaID >= 0
 		s.created = now
@@ -186,6 +192,30 @@ func (c *Cache) read(s *session, q *hot.FetchRequest) {
 			c.put(s, &q.Topic, &q.Partition)
 		}
 	}
+}
+
+// readDistinct is read for a request after which nobody looks a partition up: only topics are indexed. False: it
+// may name something twice.
+func (c *Cache) readDistinct(s *session, q *hot.FetchRequest) bool {
+	for q.NextTopic() {
+		if s.find(&q.Topic, 0) != nil {
+			return false
+		}
+		c.topics++
+		name, before := c.intern(q.Topic.Name), s.n
+		for q.NextPartition() {
+			last := &c.lastIn[uint(q.Partition.Index)%uint(len(c.lastIn))]
+			if *last == c.topics {
+				return false
+			}
+			*last = c.topics
+			s.add(name, q.Topic.ID, &q.Partition)
+		}
+		if s.n > before {
+			s.index(s.last, 0)
+		}
+	}
+	return true
 }
 
 // intern keeps one copy of a topic's name for all sessions that know it.

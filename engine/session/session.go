@@ -47,6 +47,7 @@ type session struct {
 	id         int32
 	epoch      int32 // the next request must name it
 	byID       bool
+	longNames  bool // longer than any topic's: it is not cached
 	privileged bool // a follower's
 	free       bool // in a pool of transient sessions:
 	pool       int  // that one
@@ -91,28 +92,34 @@ func (c *Cache) put(s *session, t *hot.FetchTopic, want *hot.FetchPartition) {
 		s.activate(p)
 		return
 	}
+	s.index(s.add(c.intern(t.Name), t.ID, want), want.Index)
+}
+
+// add puts a partition at the end of the order.
+func (s *session) add(topic string, id protocol.TopicID, want *hot.FetchPartition) *Partition {
 	p := s.spare
 	if p == nil {
 		p = new(Partition)
 	} else {
 		s.spare = p.next
 	}
-	*p = Partition{Want: *want, sentHigh: -1, sentStart: -1}
-	if s.byID {
-		p.TopicID = t.ID
-		if s.ids == nil {
-			s.ids = make(map[idKey]*Partition)
-		}
-		s.ids[idKey{t.ID, want.Index}] = p
-	} else {
-		p.Topic = c.intern(t.Name)
-		if s.names == nil {
-			s.names = make(map[nameKey]*Partition)
-		}
-		s.names[nameKey{p.Topic, want.Index}] = p
-	}
+	*p = Partition{Topic: topic, TopicID: id, Want: *want, sentHigh: -1, sentStart: -1}
 	s.link(p)
 	s.n++
+	s.longNames = s.longNames || len(topic) > topicNameMax
+	return p
+}
+
+// index has p found by its topic and a number.
+func (s *session) index(p *Partition, partition int32) {
+	if s.ids == nil {
+		s.ids, s.names = make(map[idKey]*Partition), make(map[nameKey]*Partition)
+	}
+	if s.byID {
+		s.ids[idKey{p.TopicID, partition}] = p
+	} else {
+		s.names[nameKey{p.Topic, partition}] = p
+	}
 }
 
 // forget drops a partition; an unknown one is no error.
@@ -194,14 +201,13 @@ func (s *session) settle() {
 func (s *session) reset() {
 	clear(s.names)
 	clear(s.ids)
-	for p := s.first; p != nil; {
-		next := p.next
-		*p = Partition{next: s.spare}
-		s.spare = p
-		p = next
+	for p := s.first; p != nil; p = p.next {
+		p.Topic = "" // it may be long
 	}
-	names, ids, spare := s.names, s.ids, s.spare
-	*s = session{names: names, ids: ids, spare: spare}
+	if s.last != nil {
+		s.last.next, s.spare = s.spare, s.first
+	}
+	*s = session{names: s.names, ids: s.ids, spare: s.spare, byID: s.byID, pool: s.pool}
 }
 
 // Ticket is one Fetch request under way. Hand it to End when the answer is made.

@@ -58,6 +58,9 @@ func (r request) bytes() []byte {
 		t.Topic, t.TopicID = name, topicID(name)
 		p := kmsg.NewFetchRequestTopicPartition()
 		p.Partition, p.FetchOffset = partition, offset
+		if last := len(q.Topics) - 1; last >= 0 && q.Topics[last].Topic == name {
+			t, q.Topics = q.Topics[last], q.Topics[:last]
+		}
 		t.Partitions = append(t.Partitions, p)
 		q.Topics = append(q.Topics, t)
 	}
@@ -341,6 +344,17 @@ func TestDuplicatePartitionsAreOne(t *testing.T) {
 	b := x.must(request{epoch: Final, want: []string{"a-0@1", "a-0@2"}})
 	x.same(x.order(b), "a-0@2")
 	x.c.End(b)
+	x.same(x.order(x.must(request{epoch: Final, want: []string{"a-1@1", "b-1@0", "a-1@2"}})), "a-1@2", "b-1@0")
+	x.same(x.order(x.must(request{epoch: Final, want: []string{"a-1@1", "a-16385@2"}})), "a-1@1", "a-16385@2")
+}
+
+func TestLongNamesAreNotCached(t *testing.T) {
+	x, long := newTester(t, options()), []string{strings.Repeat("a", topicNameMax+1) + "-0@0"}
+	if x.must(request{want: long}).ID() != 0 {
+		t.Error("it has a session")
+	}
+	id := x.must(request{want: []string{"a-0@0"}}).ID()
+	x.refused(request{id: id, epoch: 1, want: long}, protocol.FetchSessionIdNotFound)
 }
 
 func TestEviction(t *testing.T) {
