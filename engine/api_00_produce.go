@@ -340,11 +340,7 @@ func (c *Core) subSettled(s *produceSub) {
 	if s.open > 0 {
 		return
 	}
-	if s.home == c.id {
-		c.produced(s)
-		return
-	}
-	c.sendTo(s.home, message{kind: msgProduced, produce: s})
+	c.deliver(s.home, message{kind: msgProduced, produce: s})
 }
 
 // produced counts the sub-requests that are done; the last one answers.

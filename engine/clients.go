@@ -113,11 +113,7 @@ func (c *Core) admitted(n *conn.Newcomer) {
 // spread gives a new connection to the core whose turn it is.
 func (c *Core) spread(n *conn.Newcomer) {
 	to := c.net.NextOf(c.cores())
-	if to == c.id {
-		c.net.Adopt(n)
-		return
-	}
-	c.sendTo(to, message{kind: msgConn, conn: n})
+	c.deliver(to, message{kind: msgConn, conn: n})
 }
 
 // serve hands the requests of a connection that may be served now to their APIs, and has it

@@ -6,6 +6,7 @@ import (
 	"millrace/engine/session"
 	"millrace/internal/heap"
 	"millrace/internal/list"
+	"millrace/internal/spare"
 	"millrace/protocol"
 	"millrace/replication"
 )
@@ -50,7 +51,7 @@ type idleWatch struct {
 
 // idleTable is the watches of a core's sessions.
 type idleTable struct {
-	spare   []*idleWatch
+	spare   spare.Structs[idleWatch]
 	used    int
 	waiting [][]*fetchItem // by owner, until they are enough for a watch
 }
@@ -98,14 +99,12 @@ func (b *idleTable) setIdle(c *Core, t *fetchTask) {
 	}
 }
 
-func (b *idleTable) take() (w *idleWatch) {
+func (b *idleTable) take() *idleWatch {
 	b.used++
-	if last := len(b.spare) - 1; last >= 0 {
-		w, b.spare = b.spare[last], b.spare[:last]
-		return w
+	w := b.spare.Get()
+	if w.expire == nil {
+		w.sub.idle, w.sub.reads, w.expire = w, make([]partitionRead, watchSize), w.end
 	}
-	w = new(idleWatch)
-	w.sub.idle, w.sub.reads, w.expire = w, make([]partitionRead, watchSize), w.end
 	return w
 }
 
@@ -113,7 +112,7 @@ func (b *idleTable) take() (w *idleWatch) {
 func (b *idleTable) free(w *idleWatch) {
 	b.used--
 	clear(w.sub.reads)
-	if b.spare = append(b.spare, w); b.used == 0 && len(b.spare) > mostWatches/16 {
+	if b.spare.Put(w); b.used == 0 && len(b.spare) > mostWatches/16 {
 		b.spare = nil
 	}
 }
@@ -179,8 +178,8 @@ func (b *readTable) watchIdle(c *Core, s *readSub) {
 	}
 }
 
-// endsAt says that a reader at an offset has all, at either isolation level, until readTable.wake is called. A
-// follower stops serving without that.
+// endsAt says that a reader at an offset has all, at either isolation level, until readTable.wake or grown is
+// called. A follower stops serving without that.
 func (p *partition) endsAt(offset int64) bool {
 	m := p.Log.Marks()
 	return m.High == offset && m.LastStable == offset && !p.frozen && p.fault() == protocol.None

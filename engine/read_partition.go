@@ -171,11 +171,7 @@ func (c *Core) deliverFetched(s *readSub) {
 	for i := range s.reads {
 		s.bytes += s.reads[i].bytes
 	}
-	if s.home == c.id {
-		c.reads.gathered(c, s)
-		return
-	}
-	c.sendTo(s.home, message{kind: msgReadDone, read: s})
+	c.deliver(s.home, message{kind: msgReadDone, read: s})
 }
 
 // readCold takes what storage has read for one partition.

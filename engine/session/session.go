@@ -201,11 +201,11 @@ func (s *session) settle() {
 func (s *session) reset() {
 	clear(s.names)
 	clear(s.ids)
-	for p := s.first; p != nil; p = p.next {
-		p.Topic = "" // it may be long
-	}
-	if s.last != nil {
-		s.last.next, s.spare = s.spare, s.first
+	for p := s.first; p != nil; {
+		next := p.next
+		*p = Partition{next: s.spare}
+		s.spare = p
+		p = next
 	}
 	*s = session{names: s.names, ids: s.ids, spare: s.spare, byID: s.byID, pool: s.pool}
 }
