@@ -39,7 +39,7 @@ func TestCommandsCountNoErrors(t *testing.T) {
 		"topic consume a -e", "group list", "group seek new --to earliest --topic a", "group describe new",
 		"topic consume a -e -g reader", "group delete new", "txn list", "txn blocking", "txn hanging", "config describe broker 1", "cluster info",
 		"cluster health", "cluster logdirs", "cluster api-versions",
-		"topic delete made-by-produce", // a fetch of "a" may outlive its consumer, as in Kafka, and would fail
+		"topic delete made-by-produce", // a fetch of "a" may outlive its consumer, and would fail
 	} {
 		if code, out, errs := p.cli(t, "hello\n", strings.Fields(line)...); code != 0 {
 			t.Errorf("%s: code %d\n%s%s", line, code, out, errs)
