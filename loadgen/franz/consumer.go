@@ -22,7 +22,7 @@ import (
 // caughtUp is how few messages behind the producers counts as not behind.
 const caughtUp = 1000
 
-// group is consumers that share all partitions: one consumer group, or partitions dealt out here.
+// group is consumers that together read all partitions: a consumer group, a share group, or partitions dealt out here.
 type group struct {
 	l         *load
 	name      string
@@ -32,6 +32,7 @@ type group struct {
 	next      []atomic.Int64 // by place: the offset that is read next; −1: not known yet
 	high      []atomic.Int64 // by place: the end as the broker told it last
 	owned     atomic.Int64   // partitions that have a consumer
+	shared    *deliveries    // nil: it is no share group
 
 	received, bytes atomic.Int64 // within the measurement
 	total           atomic.Int64 // messages, of all the run
@@ -50,7 +51,7 @@ type consumer struct {
 	wire wire
 }
 
-func newGroup(l *load, n int) (*group, error) {
+func newGroup(ctx context.Context, l *load, n int) (*group, error) {
 	w := l.w
 	places := l.places.Len()
 	g := &group{l: l, next: make([]atomic.Int64, places), high: make([]atomic.Int64, places),
@@ -69,6 +70,12 @@ func newGroup(l *load, n int) (*group, error) {
 	case w.Mode == workload.Verify:
 		g.reading = ledger.NewReading(places, w.From == workload.FromStart, l.places.Name)
 	}
+	if w.Assign == workload.AssignShare {
+		g.shared = &deliveries{ahead: map[delivery]bool{}}
+		if err := g.setStarts(ctx); err != nil {
+			return nil, err
+		}
+	}
 	for i := range w.Consumers {
 		c, err := newConsumer(g, i)
 		if err != nil {
@@ -83,9 +90,13 @@ func newConsumer(g *group, n int) (*consumer, error) {
 	w := g.l.w
 	c := &consumer{g: g, rec: g.l.m.Shared(measure.EndToEnd), wire: wire{l: g.l}}
 	opts := append(fetchOptions(w), kgo.WithHooks(&c.wire))
-	if w.Direct() {
-		opts = append(opts, kgo.ConsumePartitions(g.share(n)))
-	} else {
+	switch {
+	case w.Direct():
+		opts = append(opts, kgo.ConsumePartitions(g.dealt(n)))
+	case g.shared != nil:
+		opts = append(opts, kgo.ShareGroup(g.name), kgo.ConsumeTopics(g.l.places.Topics...),
+			kgo.ShareAckCallback(c.accepted))
+	default:
 		gone := func(_ context.Context, _ *kgo.Client, p map[string][]int32) { g.owned.Add(-countOf(p)) }
 		opts = append(opts, kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(g.l.places.Topics...),
 			kgo.AdjustFetchOffsetsFn(g.begin),
@@ -129,8 +140,8 @@ func countOf(p map[string][]int32) (n int64) {
 	return n
 }
 
-// share is every consumer's part where loadgen deals partitions out: every so many-th one.
-func (g *group) share(n int) map[string]map[int32]kgo.Offset {
+// dealt is every consumer's part where loadgen deals partitions out: every so many-th one.
+func (g *group) dealt(n int) map[string]map[int32]kgo.Offset {
 	l, out := g.l, map[string]map[int32]kgo.Offset{}
 	for place := n; place < len(g.next); place += l.w.Consumers {
 		name, p := l.places.At(place)
@@ -174,7 +185,13 @@ func (g *group) start(ctx context.Context, running *sync.WaitGroup) {
 	}
 }
 
-func (g *group) complete() bool { return g.missing() <= 0 }
+func (g *group) complete(ctx context.Context) bool {
+	if g.shared != nil && pause(ctx, askAgain) {
+		g.owned.Store(g.assigned(ctx))
+	}
+	return g.missing() <= 0
+}
+
 func (g *group) missing() int64 { return int64(len(g.next)) - g.owned.Load() }
 
 // notFormed says why the group has not come about, as far as its consumers know.
@@ -208,8 +225,7 @@ func (c *consumer) run(ctx context.Context) {
 		}
 		now := l.m.Now()
 		if err := faults.of(fetches, now); err != nil {
-			code, name := errorName(err)
-			c.rec.Do(func(r *measure.Recorder) { r.Fail(code, name, err.Error()) })
+			c.fail(err)
 			if fatal(err) {
 				l.stop(fmt.Errorf("loadgen: fetch: %w", err))
 				return
@@ -218,6 +234,11 @@ func (c *consumer) run(ctx context.Context) {
 		}
 		c.take(fetches, now)
 	}
+}
+
+func (c *consumer) fail(err error) {
+	code, name := errorName(err)
+	c.rec.Do(func(r *measure.Recorder) { r.Fail(code, name, err.Error()) })
 }
 
 // faults tells errors that count from those that the library deals with by itself.
@@ -254,7 +275,7 @@ func (s *faults) of(f kgo.Fetches, now int64) (err error) {
 func (c *consumer) take(f kgo.Fetches, now int64) {
 	g, l := c.g, c.g.l
 	each := c.wire.each()
-	count, bytes := int64(0), int64(0)
+	var count, bytes, payload int64
 	var over []int // places that are to be read again
 	c.rec.Do(func(r *measure.Recorder) {
 		r.Turn(now)
@@ -269,11 +290,11 @@ func (c *consumer) take(f kgo.Fetches, now int64) {
 					g.next[place].Store(rec.Offset)
 					break
 				}
-				g.next[place].Store(rec.Offset + 1)
-				if rec.Attrs.IsControl() {
+				if !g.advance(place, rec.Offset) || rec.Attrs.IsControl() {
 					continue
 				}
 				count++
+				payload += int64(len(rec.Key) + len(rec.Value))
 				g.message(r, place, rec, now)
 			}
 			if l.w.Again && g.next[place].Load() >= g.until(place) {
@@ -284,6 +305,9 @@ func (c *consumer) take(f kgo.Fetches, now int64) {
 			}
 		})
 		bytes = int64(each*float64(count) + 0.5)
+		if g.shared != nil { // the library tells nothing of their batches
+			bytes = payload
+		}
 		r.Received += count
 		r.ReceivedBytes += bytes
 		r.Lag = g.lag() / int64(len(g.consumers))
@@ -300,6 +324,15 @@ func (c *consumer) take(f kgo.Fetches, now int64) {
 	for _, place := range over {
 		c.again(place)
 	}
+}
+
+// advance notes that a record was read. False: a share group has had it before.
+func (g *group) advance(place int, offset int64) bool {
+	if g.shared != nil {
+		return g.shared.first(&g.next[place], delivery{place, offset})
+	}
+	g.next[place].Store(offset + 1)
+	return true
 }
 
 // again goes back to where reading began.

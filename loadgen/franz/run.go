@@ -136,7 +136,7 @@ func (l *load) prepare(ctx context.Context) error {
 		return nil
 	}
 	for i := range w.Groups {
-		g, err := newGroup(l, i)
+		g, err := newGroup(ctx, l, i)
 		if err != nil {
 			return err
 		}
@@ -204,7 +204,7 @@ func (l *load) startGroups(ctx, reading context.Context, running *sync.WaitGroup
 	}
 	until := time.Now().Add(assignLimit)
 	for _, g := range l.groups {
-		for !g.complete() {
+		for !g.complete(ctx) {
 			if time.Now().After(until) {
 				return g.notFormed()
 			}

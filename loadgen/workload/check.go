@@ -211,7 +211,9 @@ func (c *checker) consumers() {
 			maxConsumers)
 	}
 	// How many partitions a topic has that is there is seen later.
-	if total := w.Topics * w.Partitions; w.Consumers > total && total > 0 && (w.Create || w.Known) {
+	if total := w.Topics * w.Partitions; w.Assign == AssignShare {
+		c.shareGroups()
+	} else if w.Consumers > total && total > 0 && (w.Create || w.Known) {
 		c.find("consumers", "%d in a group for %d partitions: some would have none", w.Consumers, total)
 	}
 	c.within("catch-up", w.CatchUp, 0, maxConsumers)
@@ -236,6 +238,20 @@ func (c *checker) consumers() {
 	}
 	if w.ReadOnly && w.From == FromEnd {
 		c.find("from", "there is nothing to check from the end on")
+	}
+}
+
+// shareGroups have no position to tell how far they are: they must be given every offset, as of a load's own messages.
+func (c *checker) shareGroups() {
+	w := c.w
+	if w.Mode != EndToEnd && w.Mode != Mixed || w.From != FromEnd {
+		c.find("assign", "share groups read what the load itself writes: use e2e or mixed, from the end")
+	}
+	if w.Commit > 0 {
+		c.find("commit", "share groups acknowledge each message and commit no offsets")
+	}
+	if w.ReadCommitted {
+		c.find("read-committed", "of a share group that is the broker's setting share.isolation.level")
 	}
 }
 
@@ -273,7 +289,7 @@ func (c *checker) client() {
 	if w.Produces() && w.Idempotence {
 		c.find("idempotence", "the raw client does not do it; use --client franz")
 	}
-	if w.Consumes() && w.Assign == AssignGroup {
+	if w.Consumes() && !w.Direct() {
 		c.find("assign", "the raw client has no group protocol; use --client franz")
 	}
 }

@@ -44,6 +44,7 @@ const (
 	AssignAuto   = "auto"   // group with franz, direct with raw
 	AssignDirect = "direct" // partitions are dealt out by loadgen
 	AssignGroup  = "group"  // by the group protocol
+	AssignShare  = "share"  // a share group (KIP-932): its members get records, not partitions
 )
 
 // Places where reading begins.
