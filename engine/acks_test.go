@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/engine/admin"
 	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/raftmeta"
@@ -92,5 +93,34 @@ func TestDeletedWhileAwaited(t *testing.T) {
 	r.run()
 	if a := all(); a == nil || protocol.Code(a.ErrorCode) != protocol.UnknownTopicOrPartition {
 		t.Fatalf("%+v", a)
+	}
+}
+
+// The record with the greatest time is told once it is committed, and not before.
+func TestMaxTimeWaitsForCommit(t *testing.T) {
+	const other = 9
+	for name, tc := range map[string]struct {
+		then  func(c *Core, p *partition)
+		code  protocol.Code
+		found bool
+	}{
+		"committed": {func(c *Core, p *partition) { c.publish(p, p.Leader.Acked(other, 3)) }, protocol.None, true},
+		"too late":  {func(*Core, *partition) {}, protocol.None, false},
+		"new epoch": {func(_ *Core, p *partition) { p.epoch++ }, protocol.NotLeaderOrFollower, false},
+	} {
+		r := newRig(t, 1)
+		c, fd := r.cores[0], r.connect(0)
+		p := c.topics.find(protocol.TopicPartition{Topic: r.create("t", 1)})
+		both := []protocol.NodeID{c.cfg.NodeID, other}
+		p.Leader.Install(replication.View{Self: c.cfg.NodeID, Replicas: both, ISR: both}, replication.Marks{}, 0)
+		r.send("t", 0, 1, 30_000)
+		req := listOffsetRequest("t", 0, admin.MaxTime)
+		r.write(fd, formatter.AppendRequest(nil, req, 42))
+		tc.then(c, p)
+		r.elapse(2 * foundPatience)
+		got := r.answer(fd, req).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
+		if protocol.Code(got.ErrorCode) != tc.code || got.Offset >= 0 != tc.found {
+			t.Errorf("%s: %+v", name, got)
+		}
 	}
 }

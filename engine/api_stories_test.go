@@ -157,6 +157,10 @@ func TestMetadataCreatesTopics(t *testing.T) {
 }
 
 func (r *rig) listOffset(fd int32, topic string, part int32, ts int64) kmsg.ListOffsetsResponseTopicPartition {
+	return r.ask(fd, listOffsetRequest(topic, part, ts)).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
+}
+
+func listOffsetRequest(topic string, part int32, ts int64) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version, req.ReplicaID = 11, -1
 	rt := kmsg.NewListOffsetsRequestTopic()
@@ -165,7 +169,7 @@ func (r *rig) listOffset(fd int32, topic string, part int32, ts int64) kmsg.List
 	rp.Partition, rp.Timestamp, rp.CurrentLeaderEpoch = part, ts, -1
 	rt.Partitions = append(rt.Partitions, rp)
 	req.Topics = append(req.Topics, rt)
-	return r.ask(fd, req).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
+	return req
 }
 
 func TestOffsetsAndDeleteRecords(t *testing.T) {

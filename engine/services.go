@@ -3,6 +3,7 @@ package engine
 import (
 	"log/slog"
 	"slices"
+	"time"
 
 	"millrace/engine/admin"
 	"millrace/engine/coord"
@@ -94,13 +95,32 @@ func (l local) EndOf(epoch int32) (int32, int64) {
 
 // Find is part of admin.Partition.
 func (l local) Find(time int64, then func(r segment.Result)) {
-	id := uint32(0)
-	if time == admin.MaxTime {
-		id = l.c.shard.FindMaxTime(l.p.Log)
-	} else {
-		id = l.c.shard.FindTime(l.p.Log, time)
+	if time != admin.MaxTime {
+		id := l.c.shard.FindTime(l.p.Log, time)
+		l.c.results[id] = waiter{part: l.p, fn: func(_ *Core, r segment.Result) { then(r) }}
+		return
 	}
-	l.c.results[id] = waiter{part: l.p, fn: func(_ *Core, r segment.Result) { then(r) }}
+	id, epoch, now := l.c.shard.FindMaxTime(l.p.Log), l.p.epoch, l.c.now.Mono
+	l.c.results[id] = waiter{part: l.p, fn: func(_ *Core, r segment.Result) { l.onceCommitted(r, epoch, now, then) }}
+}
+
+// foundPatience is how long a record that was found is waited for.
+const foundPatience = 500 * time.Millisecond
+
+// onceCommitted passes on what was found in a leader epoch when High has passed it, or takes too long: the newest
+// record of a busy partition is nearly always on its way to the disk. It is no commitWait, for a move to another core
+// does not wait for it.
+func (l local) onceCommitted(r segment.Result, epoch int32, asked clock.Instant, then func(segment.Result)) {
+	switch waited := l.c.now.Mono.Sub(asked); {
+	case r.Code != protocol.None:
+	case l.p.gone || l.p.epoch != epoch || !l.p.Leads():
+		r.Code = protocol.NotLeaderOrFollower
+	case r.Offset >= l.p.Log.Marks().High && waited < foundPatience:
+		pause := max(waited/2, time.Millisecond)
+		l.c.timers.after(l.c.now.Mono.Add(pause), func(*Core) { l.onceCommitted(r, epoch, asked, then) })
+		return
+	}
+	then(r)
 }
 
 // DeleteBefore is part of admin.Partition.

@@ -171,3 +171,8 @@ type Deleted struct {
 	Name    string
 	Pending []protocol.NodeID // who has not said Purged yet
 }
+
+// Has says whether there is a topic (t may be nil) with a partition of this number.
+func (t *Topic) Has(partition int32) bool {
+	return t != nil && partition >= 0 && int(partition) < len(t.Partitions)
+}

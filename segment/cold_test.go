@@ -349,16 +349,13 @@ func TestFindMatchesNaiveScan(t *testing.T) {
 					t.Fatalf("time %d: %+v, want offset %d", ts, res, want)
 				}
 			}
-			want, deleted := start, int64(-1)
-			for o := range end {
-				if o < start {
-					deleted = max(deleted, c.times[o])
-				} else if c.times[o] > c.times[want] {
+			want := c.log.segmentOf(start).base
+			for o := want; o < end; o++ {
+				if c.times[o] > c.times[want] {
 					want = o
 				}
 			}
-			res := c.await(s, s.FindMaxTime(c.log))
-			if deleted < c.times[want] && (res.Offset != want || res.Time != c.times[want]) {
+			if res := c.await(s, s.FindMaxTime(c.log)); res.Offset != want || res.Time != c.times[want] {
 				t.Fatalf("max: %+v, want %d", res, want)
 			}
 			c.settle()

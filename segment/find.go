@@ -14,6 +14,17 @@ type finding struct {
 	from int64 // batches below need not be looked at
 	end  int64 // of the log when it began
 	base int64 // of the segment whose time index was asked, −1: none
+
+	greatest *findResult // where the answer is kept, if ts is a segment's greatest
+}
+
+// start is the first offset that counts. The greatest time is known by segment, so as in Kafka it may be that of a
+// record below the log's start.
+func (f *finding) start() int64 {
+	if f.greatest != nil && len(f.log.segs) > 0 {
+		return f.log.segs[0].base
+	}
+	return f.log.marks.Start
 }
 
 // findings are those of a core.
@@ -55,12 +66,15 @@ func (rd *reader) findMaxTime(l *Log) (id uint32) {
 	var best *seg
 	for _, g := range l.segs {
 		ts, at := g.side.MaxTime()
-		if ts >= 0 && at >= l.marks.Start && (best == nil || ts > f.ts) {
+		if ts >= 0 && g.end > l.marks.Start && (best == nil || ts > f.ts) {
 			best, f.ts, f.from, f.base = g, ts, at, g.base
 		}
 	}
 	if best == nil {
 		f.from = f.end
+	} else if f.greatest = &rd.of(best).greatest; f.greatest.found && f.greatest.time == f.ts {
+		rd.results = append(rd.results, f.greatest.result(f.id)) // monitors ask again and again
+		return f.id
 	}
 	rd.beginFinding(f)
 	return f.id
@@ -78,7 +92,7 @@ func (rd *reader) beginFinding(f *finding) {
 // findIn begins in the segment that has such a record: by the time index where it
 // is in memory, else by the file.
 func (rd *reader) findIn(f *finding, g *seg) {
-	f.from = max(g.base, f.log.marks.Start)
+	f.from = max(g.base, f.start())
 	if from, ok := g.side.Time(f.ts); ok {
 		f.from = max(f.from, from)
 		rd.findFrom(f)
@@ -104,7 +118,7 @@ func (rd *reader) findFrom(f *finding) {
 // such a record, by its time index. False: it is over, or a job looks that up.
 func (rd *reader) findPlace(r *reading) bool {
 	f, l := r.find, r.log
-	f.from = max(f.from, l.marks.Start)
+	f.from = max(f.from, f.start())
 	if f.from >= min(f.end, l.marks.End) {
 		rd.answer(r, protocol.None)
 		return false
@@ -124,6 +138,9 @@ func (rd *reader) findPlace(r *reading) bool {
 	f.from = max(f.from, g.base)
 	if f.base != g.base {
 		f.base = g.base
+		if f.greatest != nil {
+			f.greatest = new(findResult) // what another segment has is not kept
+		}
 		rd.freeReading(r)
 		rd.findIn(f, g)
 		return false
@@ -140,7 +157,7 @@ func (rd *reader) looksInto(r *reading, h *batchAt) bool {
 		return false
 	}
 	rd.budget.Work -= int(h.size)
-	ts, start, end := f.ts, f.log.marks.Start, h.pos+h.size
+	ts, start, end := f.ts, f.start(), h.pos+h.size
 	v := batch.View(rd.scanner.upTo(h.pos, end))
 	if int64(len(v)) == h.size && h.size <= findInPlace && v.Codec() == batch.None {
 		res := findRecord(v, ts, start)
@@ -193,12 +210,18 @@ func (rd *reader) found(f *finding, res findResult) {
 	rd.findFrom(f)
 }
 
-func (rd *reader) findAnswer(f *finding, res findResult) {
-	r := Result{ID: f.id, Code: res.code, Offset: -1, Time: -1, Epoch: -1}
+func (res *findResult) result(id uint32) Result {
 	if res.found {
-		r.Offset, r.Time, r.Epoch = res.offset, res.time, res.epoch
+		return Result{ID: id, Offset: res.offset, Time: res.time, Epoch: res.epoch}
 	}
-	rd.results = append(rd.results, r)
+	return Result{ID: id, Code: res.code, Offset: -1, Time: -1, Epoch: -1}
+}
+
+func (rd *reader) findAnswer(f *finding, res findResult) {
+	rd.results = append(rd.results, res.result(f.id))
+	if f.greatest != nil {
+		*f.greatest = res
+	}
 	if rd.finds.running--; rd.finds.waiting.Len() > 0 {
 		rd.beginFinding(rd.finds.waiting.Pop())
 	}

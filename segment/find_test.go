@@ -45,3 +45,30 @@ func TestManyFindsTakeTurns(t *testing.T) {
 	}
 	r.stop()
 }
+
+// The record with the greatest time is searched once, until there is a newer one or the log is cut.
+func TestMaxTimeIsKept(t *testing.T) {
+	r := newRig(t, 0)
+	r.topic(1, 1, DefaultConfig())
+	r.open()
+	l := r.log(firstTP)
+	s, begin := homeOf(l), r.now.Wall
+	put := func(after, want int64, searches int) {
+		t.Helper()
+		r.put(l, makeBatch(t, 1, 100, begin+after, 1))
+		r.settle()
+		id := s.FindMaxTime(l)
+		n := s.rd.finds.running
+		if res := r.await(s, id); res.Offset != want || n != searches {
+			t.Errorf("%+v by %d searches, want offset %d by %d", res, n, want, searches)
+		}
+	}
+	put(5, 0, 1)
+	put(5, 0, 0)
+	put(9, 2, 1)
+	put(7, 2, 0)
+	s.Truncate(l, 1)
+	r.settle()
+	put(9, 1, 1)
+	r.stop()
+}

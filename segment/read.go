@@ -74,6 +74,8 @@ type segReads struct {
 	mapped  list.Elem[segReads]
 	direct  bool       // pages are not to be had of it
 	waiting []*reading // for that, or for the index
+
+	greatest findResult // the record with its greatest time, when that was last searched
 }
 
 // of is what readers have of a segment. It is the segment's until forget.
@@ -259,7 +261,7 @@ func (rd *reader) advance(r *reading) (how outcome) {
 		return rd.answer(r, protocol.UnknownTopicOrPartition)
 	case l.fault != nil:
 		return rd.answer(r, protocol.KafkaStorageError)
-	case r.from < l.marks.Start || r.from >= l.marks.End:
+	case r.from < l.marks.Start && r.find == nil || r.from >= l.marks.End:
 		return rd.answer(r, protocol.OffsetOutOfRange)
 	}
 	if r.seg == nil || r.seg.gone {

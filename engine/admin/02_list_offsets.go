@@ -59,7 +59,7 @@ func (k *Cluster) ListOffsets(rq *request.Request, req *kmsg.ListOffsetsRequest)
 				rp.ErrorCode = int16(protocol.InvalidRequest)
 			case p.Timestamp < 0 && !knowsTimestamp(rq.Version, p.Timestamp):
 				rp.ErrorCode = int16(protocol.UnsupportedVersion)
-			case !has(top, p.Partition):
+			case !top.Has(p.Partition):
 				rp.ErrorCode = int16(protocol.UnknownTopicOrPartition)
 			default:
 				all = append(all, on(top, p.Partition, &rp.ErrorCode, func(part Partition, ok func()) {
@@ -115,10 +115,7 @@ func listOffset(part Partition, want *kmsg.ListOffsetsRequestTopicPartition, req
 		return
 	}
 	m := part.Log().Marks()
-	limit := m.High
-	if req.IsolationLevel == 1 {
-		limit = m.LastStable
-	}
+	limit := readable(m, req)
 	switch want.Timestamp {
 	case tsLatest:
 		rp.Offset, rp.LeaderEpoch = limit, epochAt(part, limit)
@@ -128,6 +125,9 @@ func listOffset(part Partition, want *kmsg.ListOffsetsRequestTopicPartition, req
 	default:
 		part.Find(want.Timestamp, func(r segment.Result) {
 			rp.ErrorCode = int16(r.Code)
+			if r.Code == protocol.None && want.Timestamp == MaxTime {
+				limit = readable(part.Log().Marks(), req)
+			}
 			if r.Code == protocol.None && r.Offset >= 0 && r.Offset < limit {
 				rp.Offset, rp.Timestamp, rp.LeaderEpoch = r.Offset, r.Time, r.Epoch
 			}
@@ -136,6 +136,14 @@ func listOffset(part Partition, want *kmsg.ListOffsetsRequestTopicPartition, req
 		return
 	}
 	ok()
+}
+
+// readable is where a log ends for a request's isolation level.
+func readable(m segment.Marks, req *kmsg.ListOffsetsRequest) int64 {
+	if req.IsolationLevel == 1 {
+		return m.LastStable
+	}
+	return m.High
 }
 
 // epochAt is the leader epoch of the record at offset, or of the next one to come.

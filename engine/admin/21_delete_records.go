@@ -21,7 +21,7 @@ func (k *Cluster) DeleteRecords(rq *request.Request, req *kmsg.DeleteRecordsRequ
 			p, rp := &t.Partitions[j], &rt.Partitions[j]
 			rp.Partition, rp.LowWatermark = p.Partition, -1
 			switch {
-			case !has(top, p.Partition):
+			case !top.Has(p.Partition):
 				rp.ErrorCode = int16(protocol.UnknownTopicOrPartition)
 			case top.Internal:
 				rp.ErrorCode = int16(protocol.InvalidTopicException)

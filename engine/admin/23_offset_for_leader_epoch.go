@@ -27,7 +27,7 @@ func (k *Cluster) OffsetForLeaderEpoch(rq *request.Request, req *kmsg.OffsetForL
 			p, rp := &t.Partitions[j], &rt.Partitions[j]
 			rp.Default()
 			rp.Partition = p.Partition
-			if !has(top, p.Partition) {
+			if !top.Has(p.Partition) {
 				rp.ErrorCode = int16(protocol.UnknownTopicOrPartition)
 				continue
 			}

@@ -40,7 +40,7 @@ func (k *Cluster) AlterReplicaLogDirs(rq *request.Request, req *kmsg.AlterReplic
 			switch root := roots[namedPartition{t.Topic, row.Partition}]; {
 			case root == "":
 				row.ErrorCode = int16(protocol.LogDirNotFound)
-			case !has(top, row.Partition):
+			case !top.Has(row.Partition):
 				row.ErrorCode = int16(protocol.UnknownTopicOrPartition)
 			case slices.Contains(top.Partitions[row.Partition].Replicas, k.Node):
 				all = append(all, on(top, row.Partition, nil, func(p Partition, ok func()) {

@@ -20,7 +20,7 @@ func (k *Cluster) DescribeLogDirs(rq *request.Request, req *kmsg.DescribeLogDirs
 	var ends []int                                 // where each topic's partitions end in found
 	seen := make(map[protocol.TopicPartition]bool) // of those asked for: each is told once
 	add := func(top *raftmeta.Topic, index int32) {
-		if has(top, index) && slices.Contains(top.Partitions[index].Replicas, k.Node) {
+		if top.Has(index) && slices.Contains(top.Partitions[index].Replicas, k.Node) {
 			h := &held{index: index}
 			found = append(found, h)
 			all = append(all, on(top, index, nil, func(part Partition, ok func()) {

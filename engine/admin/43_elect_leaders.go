@@ -37,7 +37,7 @@ func (k *Cluster) ElectLeaders(rq *request.Request, req *kmsg.ElectLeadersReques
 				row.ErrorMessage = new(fmt.Sprint("Unknown election type ", req.ElectionType))
 			case top == nil:
 				row.ErrorCode, row.ErrorMessage = unknown("No such topic as %s", request.Short(t.Topic))
-			case !has(top, n):
+			case !top.Has(n):
 				row.ErrorCode, row.ErrorMessage = unknown("No such partition as %s-%d", t.Topic, n)
 			default:
 				rows = append(rows, row)

@@ -25,7 +25,7 @@ func (k *Cluster) Reassign(rq *request.Request, req *kmsg.AlterPartitionAssignme
 			switch row.Partition = p.Partition; {
 			case top == nil:
 				row.ErrorCode, row.ErrorMessage = unknown("Unable to find a topic named %s.", request.Short(t.Topic))
-			case !has(top, p.Partition):
+			case !top.Has(p.Partition):
 				row.ErrorCode, row.ErrorMessage = unknown("Unable to find partition %s:%d.", t.Topic, p.Partition)
 			case p.Replicas != nil && len(p.Replicas) == 0:
 				row.ErrorCode = int16(protocol.InvalidReplicaAssignment)

@@ -16,7 +16,8 @@ type Partition interface {
 	Latest() protocol.Code
 	// EndOf is the greatest leader epoch up to one, and where it ended; −1 and −1 when there is none.
 	EndOf(epoch int32) (int32, int64)
-	// Find searches for the first record from a time on, or for the one with the greatest: MaxTime.
+	// Find searches for the first record from a time on, or for the one with the greatest: MaxTime. That one is given
+	// some time to be committed.
 	Find(time int64, then func(r segment.Result))
 	// DeleteBefore deletes the records before an offset; then runs when they cannot come back.
 	DeleteBefore(offset int64, then func(code protocol.Code))
@@ -32,11 +33,6 @@ type PartitionWork struct {
 	// Do calls ok exactly once, now or later. What it finds it writes to a place of its own: no two cores
 	// write to one.
 	Do func(p Partition, ok func())
-}
-
-// has says whether there is a topic with a partition of this number.
-func has(t *raftmeta.Topic, index int32) bool {
-	return t != nil && index >= 0 && int(index) < len(t.Partitions)
 }
 
 // on is what to do on a partition that is there.

@@ -110,13 +110,13 @@ func (s *store) found(q *read, r segment.Result) {
 		return // retention came between
 	}
 	wantOffset, wantTime := int64(-1), int64(-1)
-	deleted := int64(-1) // greatest time below the start
+	deleted := false // the answer is a record below the start
 	for _, b := range p.batches {
 		for i, ts := range b.times {
 			offset := b.base + int64(i)
 			switch {
 			case offset < start:
-				deleted = max(deleted, ts)
+				deleted = deleted || offset == r.Offset && ts == r.Time
 			case offset >= q.limit:
 			case q.kind == findTime && ts >= q.time && wantOffset < 0,
 				q.kind == findMax && ts > wantTime:
@@ -124,8 +124,8 @@ func (s *store) found(q *read, r segment.Result) {
 			}
 		}
 	}
-	if q.kind == findMax && deleted >= wantTime {
-		return // Kafka answers with the deleted record, or nothing is as good
+	if q.kind == findMax && deleted && r.Time >= wantTime {
+		return // as Kafka, while its segment is there
 	}
 	s.check(r.Offset == wantOffset && r.Time == wantTime,
 		"%v: find (kind %d, time %d) from %d answers offset %d time %d, want %d %d",
