@@ -80,7 +80,7 @@ func (c *Core) planTopic(t *produceTask, rq *hot.ProduceRequest, view *authz.Vie
 		switch {
 		case refuse != protocol.None:
 			p.code = refuse
-		case top == nil && len(rq.Topic.Name) == 0:
+		case top == nil && t.version >= 13: // topics have ids (KIP-516)
 			p.code = protocol.UnknownTopicId
 		case top == nil || p.tp.Partition < 0 || int(p.tp.Partition) >= len(top.parts):
 			p.code = protocol.UnknownTopicOrPartition

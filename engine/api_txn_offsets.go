@@ -16,8 +16,8 @@ import (
 // txnOffsetCommit commits offsets as part of a transaction: the group's partition of __consumer_offsets
 // has to belong to it, as any partition with records of it.
 func (c *Core) txnOffsetCommit(rq *request.Request, req *kmsg.TxnOffsetCommitRequest) {
-	if req.Group == "" {
-		rq.Answer(refuseOffsets(req, protocol.InvalidGroupId))
+	if req.Group == "" || !c.namesPartition(req) { // nothing to commit begins no transaction
+		rq.Answer(c.refuseOffsets(req, protocol.InvalidGroupId))
 		return
 	}
 	c.groups.ensureTopic(c, func(c *Core) {
@@ -26,7 +26,7 @@ func (c *Core) txnOffsetCommit(rq *request.Request, req *kmsg.TxnOffsetCommitReq
 			on.guardOffsets(req, func(on *Core, t coord.Txn, code protocol.Code) {
 				reply := func(resp kmsg.Response) { on.call(home, func(*Core) { rq.Answer(resp) }) }
 				if code != protocol.None {
-					reply(refuseOffsets(req, txn.OffsetsCode(rq.Version, code)))
+					reply(on.refuseOffsets(req, txn.OffsetsCode(rq.Version, code)))
 					return
 				}
 				on.groups.Ask(on.groupReply(rq, req.Group, reply), func(tok group.Token, out *group.Effects) {
@@ -72,13 +72,31 @@ func (c *Core) guardOffsets(req *kmsg.TxnOffsetCommitRequest, then func(c *Core,
 	})
 }
 
-// refuseOffsets says of all partitions why nothing was committed.
-func refuseOffsets(req *kmsg.TxnOffsetCommitRequest, code protocol.Code) kmsg.Response {
+// namesPartition says that at least one is there.
+func (c *Core) namesPartition(req *kmsg.TxnOffsetCommitRequest) bool {
+	for i := range req.Topics {
+		top := c.topics.image.Topic(req.Topics[i].Topic)
+		for _, p := range req.Topics[i].Partitions {
+			if top.Has(p.Partition) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// refuseOffsets says why nothing was committed: the code is for the partitions that are there.
+func (c *Core) refuseOffsets(req *kmsg.TxnOffsetCommitRequest, code protocol.Code) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
 	for i := range req.Topics {
 		t := kmsg.NewTxnOffsetCommitResponseTopic()
 		t.Topic = req.Topics[i].Topic
+		top := c.topics.image.Topic(t.Topic)
 		for _, p := range req.Topics[i].Partitions {
+			code := code
+			if !top.Has(p.Partition) {
+				code = protocol.UnknownTopicOrPartition
+			}
 			t.Partitions = append(t.Partitions, kmsg.TxnOffsetCommitResponseTopicPartition{
 				Partition: p.Partition, ErrorCode: int16(code),
 			})

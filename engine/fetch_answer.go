@@ -137,7 +137,7 @@ func (c *Core) encodeFetched(w *hot.FetchWriter, t *fetchTask, i int) {
 		Index: it.part.Want.Index, Code: it.code, Preferred: -1, Leader: it.leader,
 		HighWatermark: -1, LastStable: -1, LogStart: -1,
 	}
-	if t.committed || it.read < 0 { // what cannot be looked at has none, for Kafka
+	if t.committed && it.code == protocol.None || it.read < 0 { // what cannot be looked at has none, for Kafka
 		res.Aborted = noAborted
 	}
 	if it.read >= 0 {

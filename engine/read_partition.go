@@ -86,7 +86,7 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 		b.watch(s, i, part) // written, not yet readable; or to be read elsewhere
 		return
 	}
-	if r.atEnd = part.endsAt(r.offset); most <= 0 && !first {
+	if r.atEnd = part.endsAt(r.offset); most <= 0 && !first && m.Start <= r.offset && r.offset <= m.End {
 		if s.pinBlocked {
 			b.watch(s, i, part)
 			b.blockPins(part)

@@ -64,6 +64,8 @@ func (c *Coordinator) join(j *joining) {
 		case !g.isEmpty():
 			g.consumers.join(j)
 		case !s.settled() && s.wait(again):
+		case req.MemberID != "": // who is refused leaves the group what it is
+			c.refuseJoin(j, req.MemberID, protocol.UnknownMemberId)
 		default:
 			s.vacate(j.keep())
 		}
