@@ -34,9 +34,12 @@ func (q *ackQueue) push(a ack) {
 	q.Push(a)
 }
 
+// ready says that the first waits for nothing: it was refused or sent again, and no write will end in a turn for it.
+func (q *ackQueue) ready(durable segment.Seq) bool { return q.Len() > 0 && q.Front().seq <= durable }
+
 func (q *ackQueue) settle(c *Core) {
 	durable := c.shard.Durable()
-	for q.Len() > 0 && q.Front().seq <= durable {
+	for q.ready(durable) {
 		if a := q.Pop(); a.sub != nil {
 			c.subSettled(a.sub)
 		} else {

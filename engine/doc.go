@@ -29,4 +29,6 @@
 //	I6  Off-heap memory named by an op in flight is held until its completion.
 //	I7  No use of memory may take all of it: what is received, held by readers or with
 //	    helpers has a part (memory.go, engine/conn/memory.go), so that storage can always go on.
+//	I8  A core sleeps only if another turn would send nothing: what is left for an earlier part of Step is
+//	    known to wakes.
 package engine

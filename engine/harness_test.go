@@ -123,25 +123,29 @@ func (r *rig) connect(core int) int32 {
 	return fd
 }
 
-// run turns every core until nothing happens any more.
+// run turns every core once, and then those that their driver would wake, until all sleep.
 func (r *rig) run() {
-	for quiet := 0; quiet < 3; {
-		quiet++
-		for i := range r.cores {
-			if r.turn(i) {
-				quiet = 0
+	for i := range r.cores {
+		r.turn(i)
+	}
+	for busy := true; busy; {
+		busy = false
+		for i, c := range r.cores {
+			mail := slices.ContainsFunc(c.from, func(q *spscQueue) bool { return q != nil && q.head.Load() != q.tail.Load() })
+			if mail || len(r.done[i]) > 0 || c.inbox.full.Load() || r.outs[i].Next <= r.now.Mono {
+				r.turn(i)
+				busy = true
 			}
 		}
 	}
 }
 
-func (r *rig) turn(i int) (busy bool) {
+func (r *rig) turn(i int) {
 	c, in, out := r.cores[i], &r.ins[i], &r.outs[i]
 	in.Now = r.now
 	in.Done = append(in.Done[:0], r.done[i]...)
 	r.done[i] = r.done[i][:0]
 	c.Gather(in)
-	busy = len(in.Done) > 0 || len(in.Events) > 0
 	r.counted(func() { c.Step(in, out) })
 	c.Perform(out)
 	for j := range out.Ops {
@@ -154,7 +158,6 @@ func (r *rig) turn(i int) (busy bool) {
 		v := job.Run()
 		c.inbox.Post(func(c *Core) { job.Then(c, v) })
 	}
-	return busy || len(out.Ops) > 0 || len(out.Jobs) > 0 || out.Next <= r.now.Mono
 }
 
 func (r *rig) complete(core int, tag netio.Tag, res int) {

@@ -118,7 +118,9 @@ const starvedPause = clock.Instant(2_000_000)
 func (p *partitions) wakes(now clock.Instant) clock.Instant {
 	next := clock.Never
 	if p.shard != nil {
-		next = p.shard.Next()
+		if next = p.shard.Next(); p.acks.ready(p.shard.Durable()) {
+			return now
+		}
 	}
 	if p.produces.held() || len(p.transforms.ready) > 0 {
 		next = min(next, now+starvedPause)

@@ -310,3 +310,11 @@ func TestOffsetsInTransactions(t *testing.T) {
 		}
 	}
 }
+
+// A batch that its coordinator refuses writes nothing, and nothing else wakes an idle core for its answer (I8).
+func TestRefusalOnAnIdleCore(t *testing.T) {
+	r, fd := newAdminRig(t, 1)
+	r.create("t", 1)
+	c := newTxnClient(r, fd, "x", false)
+	r.says(r.ask(fd, c.request([]int32{0}, 1)), protocol.TransactionAbortable)
+}

@@ -59,7 +59,7 @@ func (s *Shard) Next() clock.Instant {
 	if s.err != nil {
 		return clock.Never
 	}
-	if s.move.news || s.busyNow() {
+	if s.move.news || len(s.advanced) > 0 || s.busyNow() {
 		return s.now.Mono
 	}
 	at := s.retention.next

@@ -47,7 +47,7 @@ func (s *Shard) ForgetProducers(millis int64) {
 	s.retention.forgetAfter = millis
 }
 
-// retentionTurn does what is due of retention and removals.
+// retentionTurn does what is due of retention.
 func (s *Shard) retentionTurn() {
 	k := &s.retention
 	s.applyStarts()
@@ -81,11 +81,15 @@ func (s *Shard) retentionTurn() {
 		k.due = s.now.Mono.Add(retentionEvery)
 	}
 	k.next = min(k.due, s.roundWake())
+}
+
+// renameTurn begins to remove what retention and truncations have let go. A log that was cut is frozen until then.
+func (s *Shard) renameTurn() {
+	k := &s.retention
 	if len(k.removed)+len(k.drops) > 0 && k.renaming == 0 && s.checkpoint.state != checkpointWriting {
 		s.removeSegments()
 		s.removeLogs()
 	}
-	s.removeTurn()
 }
 
 // enforceRetention rolls by age and deletes by time and by size.

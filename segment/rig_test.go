@@ -127,7 +127,9 @@ func (r *rig) turn() {
 }
 
 func (r *rig) publish(s *Shard) {
-	if !r.held {
+	if r.held {
+		s.Advanced()
+	} else {
 		publish(s)
 	}
 }

@@ -124,6 +124,8 @@ func (s *Shard) Turn(now clock.Now, out *Effects) {
 		s.relocateTurn()
 		s.moveTurn()
 		s.truncateTurn()
+		s.renameTurn()
+		s.removeTurn()
 		s.flush(out)
 		s.checkpointTurn()
 		s.verifyTurn()

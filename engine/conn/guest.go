@@ -130,12 +130,14 @@ func (s *Set) guestInput(cn *Conn, have int) *arena.Buf {
 // guestShare is what guests hold between turns; within one it may be twice that.
 func (s *Set) guestShare() int64 { return min(s.core.Pool.Budget()/guestPart, guestMemory) }
 
+func (s *Set) guestsOverShare() bool { return s.guests.bytes > s.guestShare() }
+
 // watchLogins begins a turn in which some connection has a deadline.
 func (s *Set) watchLogins() {
 	for s.deadlines.Next() <= s.now {
 		s.overdue(s.deadlines.Pop())
 	}
-	for s.guests.bytes > s.guestShare() {
+	for s.guestsOverShare() {
 		s.evict("memory.bytes")
 	}
 }

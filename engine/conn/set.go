@@ -163,7 +163,7 @@ func (s *Set) serveSoon(cn *Conn) {
 
 // Wakes is when connections have something to do that no completion tells.
 func (s *Set) Wakes() clock.Instant {
-	if s.ready.Len() > 0 || len(s.released) > 0 || s.toSeal.Len() > 0 {
+	if s.ready.Len() > 0 || len(s.released) > 0 || s.toSeal.Len() > 0 || s.guestsOverShare() {
 		return s.now
 	}
 	next := min(s.large.wakes(s.now), s.wide.wakes(s.now), s.muted.Next(), s.admission.held.Next())

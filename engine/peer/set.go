@@ -178,6 +178,9 @@ func (s *Set) Flush() {
 
 // Wakes is when there is something to do that no completion tells.
 func (s *Set) Wakes() clock.Instant {
+	if len(s.due) > 0 {
+		return s.now
+	}
 	if len(s.held) > 0 {
 		return s.now.Add(retry)
 	}

@@ -152,7 +152,7 @@ func (s *Set) Send() {
 
 // Wakes is when there is something to do that no completion tells.
 func (s *Set) Wakes() clock.Instant {
-	if s.again {
+	if s.again || s.assigned && !s.stopped {
 		return s.now.Mono
 	}
 	return min(s.reviewAt, s.highsAt)

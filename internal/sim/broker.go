@@ -13,7 +13,6 @@ import (
 	"millrace/engine/admin"
 	"millrace/internal/clock"
 	"millrace/internal/vfs"
-	"millrace/netio"
 	"millrace/protocol"
 	"millrace/protocol/batch"
 	"millrace/raftmeta"
@@ -376,25 +375,6 @@ func (b *brokerRun) addCore(c *engine.Core) {
 	core := b.w.drive(c, func() {})
 	core.ring.Files = b.fs
 	b.cores = append(b.cores, core)
-}
-
-// drive runs one of the engine's cores as its driver would.
-func (w *World) drive(c *engine.Core, turned func()) *Core {
-	var in engine.Input
-	var out engine.Output
-	var jobs []Job
-	return w.AddCore(func(now clock.Now, done []netio.Completion) ([]netio.Op, []Job, clock.Instant) {
-		c.Gather(&in)
-		in.Now, in.Done = now, done
-		c.Step(&in, &out)
-		c.Perform(&out)
-		turned()
-		jobs = jobs[:0]
-		for _, j := range out.Jobs {
-			jobs = append(jobs, Job{Run: j.Run, Done: func(v any) { c.JobDone(j, v) }})
-		}
-		return out.Ops, jobs, out.Next
-	})
 }
 
 // run lets events happen until stop says so; false: the power failed or limit events

@@ -277,6 +277,8 @@ func (j *Journal) Next(stop bool) clock.Instant {
 		at = min(at, j.begins())
 	}
 	switch {
+	case !m.on && j.extend && !stop && !j.Failing():
+		return j.now
 	case !m.on || m.running:
 		return at
 	case stop || j.hurried():
