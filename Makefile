@@ -170,6 +170,10 @@ quota-check: ## 50 clients share each quota on 4 cores: within 10 % of it over t
 diff-kafka: build ## ask a real Apache Kafka anew what test/diff has recorded, and Millrace the same (PEER_ADDR=HOST:PORT: that Kafka)
 	go run ./test/diff -kafka $(or $(PEER_ADDR),start) -bin bin/millrace
 
+.PHONY: diff-random
+diff-random: build ## N random sequences of requests of each kind, from SEED on, at a real Apache Kafka and at Millrace
+	go run ./test/diff -kafka $(or $(PEER_ADDR),start) -bin bin/millrace -random $(N) -seed $(SEED)
+
 acl-diff: build ## a million sets of ACLs against Kafka's authorizer, and every API under every grant against a real Kafka
 	go run ./test/acldiff -bin bin/millrace
 

@@ -21,6 +21,7 @@ import (
 type options struct {
 	kafka, millrace, bin, run, known, dir string
 	verbose                               bool
+	random, seed                          uint64
 }
 
 func main() {
@@ -32,6 +33,8 @@ func main() {
 	flag.StringVar(&o.known, "known", "", "note differences under this name of docs/COMPATIBILITY.md")
 	flag.StringVar(&o.dir, "dir", "test/diff/testdata", "where the scenes are")
 	flag.BoolVar(&o.verbose, "v", false, "show what is answered")
+	flag.Uint64Var(&o.random, "random", 0, "ask both so many random scenes of each template instead; needs -kafka")
+	flag.Uint64Var(&o.seed, "seed", 1, "of the first random scene")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	found, err := o.execute(ctx)
@@ -46,18 +49,25 @@ func main() {
 
 // execute returns how many differences are not known.
 func (o *options) execute(ctx context.Context) (int, error) {
-	files, err := script.Read(o.dir)
-	if err != nil {
-		return 0, err
+	if o.random > 0 && (o.kafka == "" || o.millrace == "none") {
+		return 0, errors.New("diff: -random needs both brokers: add -kafka start")
 	}
-	all := rounds(files, o.run)
-	if o.kafka != "" {
-		if err := o.ask(ctx, all); err != nil {
-			return 0, errors.Join(err, write(files))
+	if o.kafka == "start" {
+		w, err := workspace.New()
+		if err != nil {
+			return 0, err
 		}
-	}
-	if o.millrace == "none" {
-		return 0, write(files)
+		defer w.Remove()
+		jars, err := kafka.Fetch(ctx, filepath.Join(w.Cache, "compat"))
+		if err != nil {
+			return 0, err
+		}
+		b, err := jars.Start(ctx, kafka.Options{Dir: filepath.Join(w.Work, "diff"), Wipe: true})
+		if err != nil {
+			return 0, err
+		}
+		defer func() { _ = b.Stop() }()
+		o.kafka = b.Addr
 	}
 	scratch, err := os.MkdirTemp("", "millrace-diff")
 	if err != nil {
@@ -72,6 +82,26 @@ func (o *options) execute(ctx context.Context) (int, error) {
 		defer b.Kill()
 		o.millrace = b.Addr
 	}
+	if o.random > 0 {
+		return o.explore(ctx)
+	}
+	return o.playWritten()
+}
+
+func (o *options) playWritten() (int, error) {
+	files, err := script.Read(o.dir)
+	if err != nil {
+		return 0, err
+	}
+	all := rounds(files, o.run)
+	if o.kafka != "" {
+		if err := o.ask(all); err != nil {
+			return 0, errors.Join(err, write(files))
+		}
+	}
+	if o.millrace == "none" {
+		return 0, write(files)
+	}
 	err = playAll(o.millrace, all, 8)
 	o.show(all)
 	found, past := compare(all, o.known)
@@ -83,24 +113,7 @@ func (o *options) execute(ctx context.Context) (int, error) {
 }
 
 // ask has Kafka answer, and records it.
-func (o *options) ask(ctx context.Context, all []*round) error {
-	if o.kafka == "start" {
-		w, err := workspace.New()
-		if err != nil {
-			return err
-		}
-		defer w.Remove()
-		jars, err := kafka.Fetch(ctx, filepath.Join(w.Cache, "compat"))
-		if err != nil {
-			return err
-		}
-		b, err := jars.Start(ctx, kafka.Options{Dir: filepath.Join(w.Work, "diff"), Wipe: true})
-		if err != nil {
-			return err
-		}
-		defer func() { _ = b.Stop() }()
-		o.kafka = b.Addr
-	}
+func (o *options) ask(all []*round) error {
 	err := playAll(o.kafka, all, 1)
 	o.show(all)
 	changed := record(all)

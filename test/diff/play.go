@@ -40,7 +40,7 @@ func rounds(files []*script.File, name string) (all []*round) {
 // playAll has a broker answer, so many rounds at a time. Kafka has them one by one: it verifies what belongs to
 // a transaction for several producers at once, and then may answer one in the words that another's version has.
 func playAll(addr string, all []*round, at int) error {
-	run := strconv.FormatInt(time.Now().UnixMilli()%1_000_000+100_000, 36)
+	run := newRun()
 	if err := warm(addr, run); err != nil {
 		return err
 	}
@@ -69,6 +69,9 @@ func playAll(addr string, all []*round, at int) error {
 	}
 	return errors.Join(errs...)
 }
+
+// newRun tells the names of a run from those of earlier ones.
+func newRun() string { return strconv.FormatInt(time.Now().UnixMilli()%1_000_000+100_000, 36) }
 
 // warming has the broker make its internal topics, and give away the producer id 0.
 const warming = `== first

@@ -19,21 +19,32 @@ const patience = 20 * time.Second
 
 // player plays one scene in one version, over connections of its own.
 type player struct {
-	addr  string
-	scope *script.Scope
-	conns map[string]*wire.Conn
+	addr   string
+	scope  *script.Scope
+	conns  map[string]*wire.Conn
+	topics []string // that it has made
+}
+
+func newPlayer(addr, run string, n int) *player {
+	return &player{addr: addr, scope: script.NewScope(run, n), conns: map[string]*wire.Conn{}}
+}
+
+func (p *player) close() {
+	for _, c := range p.conns {
+		_ = c.Close()
+	}
+}
+
+func (p *player) deleteTopics() {
+	_, _ = exchange(p.addr, &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: p.topics, TimeoutMillis: 30_000})
 }
 
 var errNothing = errors.New("diff: no answer")
 
 // play answers each step of a scene.
 func play(addr, run string, n int, scene *script.Scene, version int16) (answers []string, err error) {
-	p := &player{addr: addr, scope: script.NewScope(run, n), conns: map[string]*wire.Conn{}}
-	defer func() {
-		for _, c := range p.conns {
-			_ = c.Close()
-		}
-	}()
+	p := newPlayer(addr, run, n)
+	defer p.close()
 	p.scope.Set("v", int64(version))
 	for _, step := range scene.Steps {
 		answer, err := p.step(step)
@@ -131,6 +142,7 @@ func (p *player) topic(words []string) error {
 		return fmt.Errorf("diff: topic %s: %w", name, protocol.Code(made.ErrorCode))
 	}
 	p.scope.Set(strings.TrimPrefix(words[0], "@"), made.TopicID)
+	p.topics = append(p.topics, name)
 	return p.usable(name, int32(partitions))
 }
 

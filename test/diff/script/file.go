@@ -91,9 +91,7 @@ func Parse(path, text string) (*File, error) {
 			scene.title(l[3:])
 			f.All, f.lines = append(f.All, scene), append(f.lines, line{text: l})
 		case strings.HasPrefix(l, "let %"):
-			name, long, _ := strings.Cut(l[4:], " ")
-			f.short = append(f.short, [2]string{name, f.expand(long)})
-			slices.SortStableFunc(f.short, func(a, b [2]string) int { return len(b[0]) - len(a[0]) })
+			f.let(l)
 			f.lines = append(f.lines, line{text: l})
 		case l == "" || l[0] == '#':
 			f.lines = append(f.lines, line{text: l})
@@ -109,6 +107,12 @@ func Parse(path, text string) (*File, error) {
 		}
 	}
 	return f, nil
+}
+
+func (f *File) let(l string) {
+	name, long, _ := strings.Cut(l[4:], " ")
+	f.short = append(f.short, [2]string{name, f.expand(long)})
+	slices.SortStableFunc(f.short, func(a, b [2]string) int { return len(b[0]) - len(a[0]) })
 }
 
 func (f *File) expand(l string) string {

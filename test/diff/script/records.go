@@ -12,7 +12,7 @@ import (
 )
 
 // batchOf makes a batch: values, one a record; key of all of them; pid, epoch and seq of its producer; txn; codec;
-// crc, a wrong sum; magic; marker, commit or abort, instead of records.
+// crc, a wrong sum; magic; marker, commit or abort, instead of records; times of the first records.
 func (s *Scope) batchOf(fields []field) ([]byte, error) {
 	var b batch.Builder
 	var o batch.Options
@@ -20,10 +20,11 @@ func (s *Scope) batchOf(fields []field) ([]byte, error) {
 	for _, f := range fields {
 		said[f.name] = f.value
 	}
+	var bad error
 	number := func(name string) int64 {
 		n, err := s.number(said[name].word)
 		if err != nil {
-			panic(fmt.Errorf("script: %s of a batch: %w", name, err))
+			bad = fmt.Errorf("script: %s of a batch: %w", name, err)
 		}
 		return n
 	}
@@ -43,7 +44,11 @@ func (s *Scope) batchOf(fields []field) ([]byte, error) {
 		if k := said["key"]; k.word != "" {
 			key = []byte(k.word)
 		}
-		for _, text := range said["values"].list {
+		for i, text := range said["values"].list {
+			if times := said["times"].list; i < len(times) {
+				said["time"] = times[i]
+				now = number("time")
+			}
 			b.Add(now, key, []byte(text.word), nil)
 		}
 		if b.Count() == 0 {
@@ -61,7 +66,7 @@ func (s *Scope) batchOf(fields []field) ([]byte, error) {
 	if said["crc"].word != "" {
 		binary.BigEndian.PutUint32(out[17:], uint32(number("crc")))
 	}
-	return out, nil
+	return out, bad
 }
 
 // showBatches is what a log has: of each batch its first offset, its producer and its values.
