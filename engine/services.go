@@ -274,7 +274,13 @@ func (c *Core) copied(exts []segment.Extent) (b []byte) {
 	b = slices.Grow(b, n)
 	for _, e := range exts {
 		b = append(b, e.Mem...)
+	}
+	c.release(exts)
+	return b
+}
+
+func (c *Core) release(exts []segment.Extent) {
+	for _, e := range exts {
 		c.pool.Release(e.Buf)
 	}
-	return b
 }

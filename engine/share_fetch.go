@@ -109,14 +109,14 @@ func (t *shareFetch) pass(c *Core) {
 		r := &shareRead{
 			session: t.session.ID, group: t.session.Group, member: t.session.Member,
 			most: t.records, each: int(t.req.BatchSize), exact: t.req.ShareAcquireMode == 1, bytes: t.bytes,
-			wait: shareWait{t.session, fetched, c.id}, lacking: t.least,
+			wait: shareWait{t.session, fetched, c.id}, lacking: t.least, data: c.shares.buffers.get(),
 		}
 		home, answered, inLoop := c.id, false, true
 		c.onOwner(tp, func(on *Core, p *partition) {
 			on.readShare(tp, p, r, func(on *Core) {
 				on.call(home, func(c *Core) {
 					fetched.Idle = fetched.Idle && r.idle
-					t.got(tp, r)
+					t.got(c, tp, r)
 					if answered = true; !inLoop {
 						t.pass(c)
 					}
@@ -161,15 +161,18 @@ func (t *shareFetch) next(c *Core) *share.Fetched {
 }
 
 // got takes what was read of a partition.
-func (t *shareFetch) got(tp protocol.TopicPartition, r *shareRead) {
+func (t *shareFetch) got(c *Core, tp protocol.TopicPartition, r *shareRead) {
 	t.there += r.there
+	if len(r.data) == 0 {
+		c.shares.buffers.put(r.data)
+	}
 	if r.code == protocol.None && len(r.given) == 0 {
 		return
 	}
 	t.found = true
 	row := t.rows.row(tp)
 	row.ErrorCode, row.ErrorMessage = int16(r.code), errorText(r.code)
-	if r.data != nil {
+	if len(r.data) > 0 {
 		row.Records = r.data
 	}
 	for _, g := range r.given {
@@ -254,6 +257,10 @@ func (t *shareFetch) finish(c *Core) {
 		c.net.Fetched(t.rq.Conn(), bytes)
 	}
 	t.rq.Answer(resp)
+	for _, row := range t.rows.list {
+		c.shares.buffers.put(row.Records)
+		row.Records = nil
+	}
 }
 
 // leaderOfShare tells clients of a partition that is not where they believed.

@@ -3,7 +3,6 @@ package engine
 import (
 	"millrace/engine/share"
 	"millrace/protocol"
-	"millrace/protocol/batch"
 	"millrace/segment"
 )
 
@@ -18,7 +17,7 @@ type shareRead struct {
 	wait          shareWait // told when there may be more, if there is nothing
 
 	code  protocol.Code
-	data  []byte
+	data  []byte // comes empty, from the buffers of the member's core
 	given []share.Given
 	there int  // of the bytes that were looked for
 	idle  bool // there is nothing until wait is told
@@ -79,7 +78,7 @@ func (s *sharePart) read(c *Core, r *shareRead, then func(c *Core)) {
 		if s.set.committed {
 			aborted = s.part.Log.Aborted(from, n, nil)
 		}
-		if !s.acquire(c, r, from, c.copied(exts), aborted) {
+		if !s.acquire(c, r, from, exts, aborted) {
 			s.offer(c)
 			then(c)
 			return
@@ -127,18 +126,18 @@ func (s *sharePart) readCold(c *Core, r *shareRead, from, limit int64, most int,
 	id := c.shard.Read(s.part.Log, from, limit, max(most, 1), s.set.committed)
 	c.results[id] = waiter{part: s.part, fn: func(c *Core, got segment.Result) {
 		s.reading = false
-		data := c.copied(got.Extents)
 		switch {
 		case s.gone:
+			c.release(got.Extents)
 			r.code = protocol.NotLeaderOrFollower
 		case got.Code == protocol.OffsetOutOfRange: // the log begins elsewhere by now
 			s.read(c, r, then)
 			return
 		case got.Code != protocol.None:
 			r.code = got.Code
-		case len(data) == 0:
+		case len(got.Extents) == 0:
 			s.wait(r.wait)
-		case s.acquire(c, r, from, data, got.Aborted):
+		case s.acquire(c, r, from, got.Extents, got.Aborted):
 			s.read(c, r, then)
 			return
 		}
@@ -147,15 +146,17 @@ func (s *sharePart) readCold(c *Core, r *shareRead, from, limit int64, most int,
 	}}
 }
 
-// acquire gives the member what is free of what was read. It says whether to look further: all of it was
-// for nobody.
-func (s *sharePart) acquire(c *Core, r *shareRead, from int64, data []byte, aborts []segment.Abort) (further bool) {
-	read, aborted := shareBatches(data, aborts)
-	if n := len(read); n > 0 {
-		s.size = len(data) / int(read[n-1].Last-read[0].First+1)
+// acquire gives the member what is free of what was read, whose memory goes back. It says whether to look further: all
+// of it was for nobody.
+func (s *sharePart) acquire(c *Core, r *shareRead, from int64, exts []segment.Extent, aborts []segment.Abort) bool {
+	defer c.release(exts)
+	b := &c.shares.batches
+	b.list(exts, aborts)
+	if n := len(b.read); n > 0 {
+		s.size = b.bytes / int(b.read[n-1].Last-b.read[0].First+1)
 	}
 	ask := share.Ask{
-		Member: r.member, Most: r.most, Exact: r.exact, Each: r.each, From: from, Read: read, Aborted: aborted,
+		Member: r.member, Most: r.most, Exact: r.exact, Each: r.each, From: from, Read: b.read, Aborted: b.aborted,
 	}
 	r.given = s.rules.Acquire(c.now.Mono, &ask, s.limits(c))
 	s.arm(c)
@@ -163,50 +164,8 @@ func (s *sharePart) acquire(c *Core, r *shareRead, from int64, data []byte, abor
 		next, ok := s.rules.Wants(s.limits(c))
 		return ok && next > from
 	}
-	r.data = shareKeep(data, r.given)
+	r.data = b.appendGiven(r.data, exts, r.given)
 	s.part.bytesOut += uint64(len(r.data))
 	c.stats.BytesOut += uint64(len(r.data))
 	return false
-}
-
-// shareBatches are the batches in some bytes, and those of them that belong to aborted transactions.
-func shareBatches(data []byte, aborts []segment.Abort) (read, aborted []share.Range) {
-	for len(data) > 0 {
-		v, rest, err := batch.Next(data)
-		if err != nil {
-			break
-		}
-		data = rest
-		r := share.Range{First: v.BaseOffset(), Last: v.NextOffset() - 1}
-		read = append(read, r)
-		if !v.IsTransactional() || v.IsControl() {
-			continue
-		}
-		for i := range aborts {
-			if a := &aborts[i]; a.PID == v.ProducerID() && a.First <= r.First && r.First < a.Last {
-				aborted = append(aborted, r)
-				break
-			}
-		}
-	}
-	return read, aborted
-}
-
-// shareKeep moves the batches together of which something was given.
-func shareKeep(data []byte, given []share.Given) []byte {
-	kept := data[:0]
-	for i := 0; len(data) > 0 && i < len(given); {
-		v, rest, err := batch.Next(data)
-		if err != nil {
-			break
-		}
-		for i < len(given) && given[i].Last < v.BaseOffset() {
-			i++
-		}
-		if i < len(given) && given[i].First < v.NextOffset() {
-			kept = append(kept, data[:len(data)-len(rest)]...)
-		}
-		data = rest
-	}
-	return kept
 }

@@ -23,6 +23,8 @@ type shareTable struct {
 	parked   heap.Heap[*shareFetch] // until their deadlines
 	counts   share.Counts           // of partitions that are gone
 	tidying  bool
+	batches  shareBatches
+	buffers  shareBuffers
 }
 
 // shareMemoryPart of the memory is what states of share groups may hold.

@@ -1,0 +1,42 @@
+package engine
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"millrace/engine/share"
+	"millrace/segment"
+)
+
+// Wherever extents end, also within headers, the batches are copied of which a record was given.
+func TestGivenBatchesAreCopied(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	var s shareBatches
+	for range 500 {
+		var log, want []byte
+		var read []share.Range
+		var given []share.Given
+		for first := int64(0); first < 20; {
+			n := 1 + rng.Int64N(4)
+			b := slices.Clone(records(int(n), "value"))
+			binary.BigEndian.PutUint64(b, uint64(first))
+			if one := first + rng.Int64N(2*n); one < first+n {
+				given = append(given, share.Given{Range: share.Range{First: one, Last: one}})
+				want = append(want, b...)
+			}
+			log, read = append(log, b...), append(read, share.Range{First: first, Last: first + n - 1})
+			first += n
+		}
+		var exts []segment.Extent
+		for mem := range slices.Chunk(log, 1+rng.IntN(300)) {
+			exts = append(exts, segment.Extent{Mem: mem})
+		}
+		s.list(exts, nil)
+		if got := s.appendGiven(nil, exts, given); !slices.Equal(s.read, read) || !bytes.Equal(got, want) {
+			t.Fatalf("%v of %v: %d bytes of %v, want %d", given, read, len(got), s.read, len(want))
+		}
+	}
+}
