@@ -69,6 +69,7 @@ func (b *brokers) partitionLoads() []*record.Load {
 		b.followed("share-sparse", "200 messages/s over 200 partitions, a share group of one"),
 		b.followed("share-members", "1 000 messages/s in one partition, a share group of 100"),
 		b.followed("share-busy", "50 000 messages/s over 4 partitions, a share group of 8"),
+		b.followed("share-large", "2 500 messages/s of 10 KiB, four share groups"),
 		alone(0, "many", manyTitle, manyHow, both, b.many, goal(record.Creation), most(record.Resident, 150e6),
 			most(record.Descriptors, 20_000), goal(record.IdleCPU), goal(record.Messages), least(record.ManyShare, 0.8),
 			most(record.StartKilled, 1), most(record.Stop, 5), most(record.StartClean, 1)),

@@ -65,13 +65,15 @@ loads:
   # Consumers that wait for large answers.
   - {name: min-bytes, mode: e2e, topic: waited, create: true, partitions: 128, connections: 4, rate: 4000, groups: 4,
      fetch-min-bytes: 256KiB, warmup: 5s, duration: 10s}
-  # Share groups: one member at many quiet partitions, many members at one partition, a busy queue.
+  # Share groups: one member at many quiet partitions, many members at one partition, a busy queue, large messages.
   - {name: share-sparse, mode: e2e, client: franz, assign: share, topic: share-sparse, create: true, partitions: 200,
      rate: 200, warmup: 5s, duration: 10s}
   - {name: share-members, mode: e2e, client: franz, assign: share, topic: share-members, create: true, consumers: 100,
      rate: 1000, warmup: 5s, duration: 10s}
   - {name: share-busy, mode: e2e, client: franz, assign: share, topic: share-busy, create: true, partitions: 4,
      consumers: 8, batch: 100, linger: 5ms, rate: 50000, warmup: 5s, duration: 10s}
+  - {name: share-large, mode: e2e, client: franz, assign: share, topic: share-large, create: true, groups: 4,
+     size: 10KiB, batch: 90, linger: 25ms, rate: 2500, warmup: 5s, duration: 10s}
   - {name: pile, mode: produce, topic: piled, create: true, partitions: 32, connections: 4, in-flight: 64, batch: 64,
      warmup: 0s, duration: 20m, max-bytes: 20GB}
   - {name: catch-up, mode: consume, topic: piled, consumers: 4, from: start, fetch-bytes: 50MiB, partition-bytes: 1MiB,
