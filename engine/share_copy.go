@@ -87,7 +87,7 @@ func (s *shareBatches) appendGiven(dst []byte, exts []segment.Extent, given []sh
 	return x.appendTo(dst, run)
 }
 
-// shareBuffers have held records that are sent. New ones would be cleared and collected, which costs more than the copy.
+// shareBuffers have held records that are sent. New ones would be cleared and collected each time.
 type shareBuffers struct {
 	free  [][]byte
 	bytes int
