@@ -186,6 +186,7 @@ func (c *trialCore) turn(now clock.Now, done []netio.Completion) ([]netio.Op, []
 	for _, d := range done {
 		c.shard.IODone(d.Tag.Slot(), d.Res)
 	}
+	c.shard.Advanced() // else it wants another turn for them
 	for _, r := range c.shard.Results(now) {
 		c.answered(r)
 	}
