@@ -34,7 +34,7 @@ func (q *ackQueue) push(a ack) {
 	q.Push(a)
 }
 
-// ready says that the first waits for nothing: it was refused or sent again, and no write will end in a turn for it.
+// ready says that the first waits for nothing any more.
 func (q *ackQueue) ready(durable segment.Seq) bool { return q.Len() > 0 && q.Front().seq <= durable }
 
 func (q *ackQueue) settle(c *Core) {

@@ -51,7 +51,8 @@ type shareBatches struct {
 func (s *shareBatches) list(exts []segment.Extent, aborts []segment.Abort) {
 	*s = shareBatches{read: s.read[:0], aborted: s.aborted[:0], sizes: s.sizes[:0]}
 	var header [batch.HeaderSize]byte
-	for x, v := (extentReader{more: exts}), batch.View(header[:]); len(x.appendTo(v[:0], len(v))) == len(v); {
+	x, v := extentReader{more: exts}, batch.View(header[:])
+	for len(x.appendTo(v[:0], len(v))) == len(v) { // the next header, into v
 		r, size := share.Range{First: v.BaseOffset(), Last: v.NextOffset() - 1}, int(v.WholeSize())
 		if size < len(v) {
 			break

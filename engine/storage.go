@@ -118,9 +118,10 @@ const starvedPause = clock.Instant(2_000_000)
 func (p *partitions) wakes(now clock.Instant) clock.Instant {
 	next := clock.Never
 	if p.shard != nil {
-		if next = p.shard.Next(); p.acks.ready(p.shard.Durable()) {
+		if p.acks.ready(p.shard.Durable()) { // refused or sent again: no write will end in a turn for it
 			return now
 		}
+		next = p.shard.Next()
 	}
 	if p.produces.held() || len(p.transforms.ready) > 0 {
 		next = min(next, now+starvedPause)

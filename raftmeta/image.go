@@ -73,7 +73,7 @@ func (m *Image) PartitionCount() int { return m.partitions }
 // Partition finds one partition, nil if there is none.
 func (m *Image) Partition(tp protocol.TopicPartition) *Partition {
 	t := m.TopicByID(tp.Topic)
-	if t == nil || tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
+	if !t.Has(tp.Partition) {
 		return nil
 	}
 	return &t.Partitions[tp.Partition]

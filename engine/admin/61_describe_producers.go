@@ -27,7 +27,7 @@ func (k *Cluster) DescribeProducers(rq *request.Request, req *kmsg.DescribeProdu
 			case invalid != "":
 				rp.ErrorCode = int16(protocol.InvalidTopicException)
 				rp.ErrorMessage = &invalid
-			case top != nil && !top.Has(index):
+			case top != nil && !top.Has(index): // Kafka says why only of topics
 				rp.ErrorCode = int16(protocol.UnknownTopicOrPartition)
 			case top == nil:
 				rp.ErrorCode, rp.ErrorMessage = errorOf(itemOf(protocol.UnknownTopicOrPartition))

@@ -63,7 +63,7 @@ func addPartitions(c check, req *kmsg.AddPartitionsToTxnRequest) kmsg.Response {
 				rp.ErrorCode = txnDenied
 			case denied:
 				rp.ErrorCode = topicDenied
-			case found == nil || p < 0 || int(p) >= len(found.Partitions):
+			case !found.Has(p):
 				rp.ErrorCode = int16(protocol.UnknownTopicOrPartition)
 			default:
 				rp.ErrorCode = int16(protocol.OperationNotAttempted)

@@ -2,6 +2,7 @@ package script
 
 import (
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"reflect"
 	"strconv"
@@ -118,7 +119,7 @@ func (s *Scope) slice(dst reflect.Value, v value) error {
 			b = nil
 			for _, one := range v.list {
 				more, bad := s.batchOf(one.fields)
-				b, err = append(b, more...), bad
+				b, err = append(b, more...), errors.Join(err, bad)
 			}
 		case strings.HasPrefix(v.word, "0x"):
 			b, err = hex.DecodeString(v.word[2:])
