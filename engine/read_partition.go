@@ -180,7 +180,7 @@ func (b *readTable) readCold(c *Core, s *readSub, i int, r segment.Result) {
 	// Buffers may be much larger than what is read of them, and the reads that are yet to end need memory.
 	blocked := !rd.first && len(r.Extents) > 0 && b.pinned >= 2*c.pinMax()
 	if blocked {
-		c.release(r.Extents)
+		segment.Release(c.pool, r.Extents)
 		r.Extents, r.Aborted = nil, nil
 	}
 	rd.code, rd.from = r.Code, len(s.extents)

@@ -7,6 +7,7 @@ import (
 
 	"millrace/engine/admin"
 	"millrace/engine/coord"
+	"millrace/internal/arena"
 	"millrace/internal/clock"
 	"millrace/internal/mutant"
 	"millrace/protocol"
@@ -250,37 +251,29 @@ func (l local) Read(offset, end int64, then func(batches []byte, ok bool)) {
 	exts, where := p.Log.Locate(offset, end, loadPiece, true, nil)
 	switch where {
 	case segment.InMemory:
-		later(c.copied(exts), true)
+		later(c.copied(exts))
 	case segment.Cold:
 		id := c.shard.Read(p.Log, offset, end, loadPiece, false)
 		c.results[id] = waiter{part: p, fn: func(c *Core, r segment.Result) {
-			if len(r.Extents) == 0 && !p.gone && p.Leads() {
+			batches, ok := c.copied(r.Extents)
+			if !ok {
+				r.Code = protocol.KafkaStorageError
+			}
+			if len(batches) == 0 && !p.gone && p.Leads() {
 				c.log.Error("a coordinator's records cannot be read", "topic", p.topic.meta.Name,
 					"partition", p.tp.Partition, "offset", offset, "code", r.Code.String())
 			}
-			then(c.copied(r.Extents), len(r.Extents) > 0)
+			then(batches, len(batches) > 0)
 		}}
 	default:
 		later(nil, true)
 	}
 }
 
-// copied is a copy of what was read, whose memory goes back.
-func (c *Core) copied(exts []segment.Extent) (b []byte) {
-	n := 0
-	for _, e := range exts {
-		n += len(e.Mem)
-	}
-	b = slices.Grow(b, n)
-	for _, e := range exts {
-		b = append(b, e.Mem...)
-	}
-	c.release(exts)
-	return b
-}
-
-func (c *Core) release(exts []segment.Extent) {
-	for _, e := range exts {
-		c.pool.Release(e.Buf)
-	}
+// copied is a copy of what was read, whose memory goes back. False: the disk has failed under it.
+func (c *Core) copied(exts []segment.Extent) (b []byte, ok bool) {
+	defer segment.Release(c.pool, exts)
+	x, n := segment.ReadExtents(exts), segment.Size(exts)
+	ok = arena.Guarded(func() { b = x.AppendTo(slices.Grow(b, n), n) })
+	return b, ok
 }

@@ -11,35 +11,6 @@ import (
 // Records for a share consumer are copied: its answer may wait for acknowledgements and other partitions, and must not
 // hold the log's memory meanwhile. So only what it is given is copied, and into memory that was used before.
 
-// extentReader goes through whole batches that lie in several pieces.
-type extentReader struct {
-	mem  []byte
-	more []segment.Extent
-}
-
-// piece takes up to n bytes; none at the end.
-func (x *extentReader) piece(n int) (b []byte) {
-	for len(x.mem) == 0 && len(x.more) > 0 {
-		x.mem, x.more = x.more[0].Mem, x.more[1:]
-	}
-	n = min(n, len(x.mem))
-	b, x.mem = x.mem[:n], x.mem[n:]
-	return b
-}
-
-func (x *extentReader) skip(n int) {
-	for b := x.piece(n); len(b) > 0; b = x.piece(n) {
-		n -= len(b)
-	}
-}
-
-func (x *extentReader) appendTo(dst []byte, n int) []byte {
-	for b := x.piece(n); len(b) > 0; b = x.piece(n) {
-		dst, n = append(dst, b...), n-len(b)
-	}
-	return dst
-}
-
 // shareBatches are the batches that a core has read last for a share group.
 type shareBatches struct {
 	read, aborted []share.Range
@@ -51,13 +22,13 @@ type shareBatches struct {
 func (s *shareBatches) list(exts []segment.Extent, aborts []segment.Abort) {
 	*s = shareBatches{read: s.read[:0], aborted: s.aborted[:0], sizes: s.sizes[:0]}
 	var header [batch.HeaderSize]byte
-	x, v := extentReader{more: exts}, batch.View(header[:])
-	for len(x.appendTo(v[:0], len(v))) == len(v) { // the next header, into v
+	x, v := segment.ReadExtents(exts), batch.View(header[:])
+	for x.Read(v) {
 		r, size := share.Range{First: v.BaseOffset(), Last: v.NextOffset() - 1}, int(v.WholeSize())
 		if size < len(v) {
 			break
 		}
-		x.skip(size - len(v))
+		x.Skip(size - len(v))
 		s.read, s.sizes, s.bytes = append(s.read, r), append(s.sizes, size), s.bytes+size
 		if v.IsTransactional() && !v.IsControl() && slices.ContainsFunc(aborts, func(a segment.Abort) bool {
 			return a.PID == v.ProducerID() && a.First <= r.First && r.First < a.Last
@@ -70,7 +41,7 @@ func (s *shareBatches) list(exts []segment.Extent, aborts []segment.Abort) {
 // appendGiven appends those of which something was given.
 func (s *shareBatches) appendGiven(dst []byte, exts []segment.Extent, given []share.Given) []byte {
 	dst = slices.Grow(dst, s.bytes)
-	x, run := extentReader{more: exts}, 0
+	x, run := segment.ReadExtents(exts), 0
 	for i, r := range s.read {
 		for len(given) > 0 && given[0].Last < r.First {
 			given = given[1:]
@@ -82,10 +53,10 @@ func (s *shareBatches) appendGiven(dst []byte, exts []segment.Extent, given []sh
 			run += s.sizes[i]
 			continue
 		}
-		dst, run = x.appendTo(dst, run), 0
-		x.skip(s.sizes[i])
+		dst, run = x.AppendTo(dst, run), 0
+		x.Skip(s.sizes[i])
 	}
-	return x.appendTo(dst, run)
+	return x.AppendTo(dst, run)
 }
 
 // shareBuffers have held records that are sent. New ones would be cleared and collected each time.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"millrace/engine/share"
+	"millrace/internal/arena"
 	"millrace/protocol"
 	"millrace/segment"
 )
@@ -70,13 +71,9 @@ func (s *sharePart) read(c *Core, r *shareRead, then func(c *Core)) {
 		if where != segment.InMemory || len(exts) == 0 {
 			break
 		}
-		n := 0
-		for _, e := range exts {
-			n += len(e.Mem)
-		}
 		var aborted []segment.Abort
 		if s.set.committed {
-			aborted = s.part.Log.Aborted(from, n, nil)
+			aborted = s.part.Log.Aborted(from, segment.Size(exts), nil)
 		}
 		if !s.acquire(c, r, from, exts, aborted) {
 			s.offer(c)
@@ -108,16 +105,13 @@ func (s *sharePart) free(c *Core) (from, limit int64) {
 
 // bytesFrom is how much the log has from an offset on, up to a bound. Who is so far behind that it is not in
 // memory has no cause to wait.
-func (s *sharePart) bytesFrom(c *Core, from, limit int64, bound int) (n int) {
+func (s *sharePart) bytesFrom(c *Core, from, limit int64, bound int) int {
 	exts, where := s.part.Log.Locate(from, limit, bound+c.batchMax(s.part.topic), true, nil)
 	if where == segment.Cold {
 		return bound
 	}
-	for _, e := range exts {
-		n += len(e.Mem)
-		c.pool.Release(e.Buf)
-	}
-	return min(n, bound)
+	defer segment.Release(c.pool, exts)
+	return min(segment.Size(exts), bound)
 }
 
 // readCold has storage read. Other members wait meanwhile: they would get the same.
@@ -128,7 +122,7 @@ func (s *sharePart) readCold(c *Core, r *shareRead, from, limit int64, most int,
 		s.reading = false
 		switch {
 		case s.gone:
-			c.release(got.Extents)
+			segment.Release(c.pool, got.Extents)
 			r.code = protocol.NotLeaderOrFollower
 		case got.Code == protocol.OffsetOutOfRange: // the log begins elsewhere by now
 			s.read(c, r, then)
@@ -149,9 +143,12 @@ func (s *sharePart) readCold(c *Core, r *shareRead, from, limit int64, most int,
 // acquire gives the member what is free of what was read, whose memory goes back. It says whether to look further: all
 // of it was for nobody.
 func (s *sharePart) acquire(c *Core, r *shareRead, from int64, exts []segment.Extent, aborts []segment.Abort) bool {
-	defer c.release(exts)
+	defer segment.Release(c.pool, exts)
 	b := &c.shares.batches
-	b.list(exts, aborts)
+	if !arena.Guarded(func() { b.list(exts, aborts) }) {
+		r.code = protocol.KafkaStorageError
+		return false
+	}
 	if n := len(b.read); n > 0 {
 		s.size = b.bytes / int(b.read[n-1].Last-b.read[0].First+1)
 	}
@@ -164,7 +161,10 @@ func (s *sharePart) acquire(c *Core, r *shareRead, from int64, exts []segment.Ex
 		next, ok := s.rules.Wants(s.limits(c))
 		return ok && next > from
 	}
-	r.data = b.appendGiven(r.data, exts, r.given)
+	if !arena.Guarded(func() { r.data = b.appendGiven(r.data, exts, r.given) }) {
+		r.code, r.given = protocol.KafkaStorageError, nil // their locks run out, as those of an answer that is lost
+		return false
+	}
 	s.part.bytesOut += uint64(len(r.data))
 	c.stats.BytesOut += uint64(len(r.data))
 	return false

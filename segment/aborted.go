@@ -118,9 +118,7 @@ func (rd *reader) abortsFound(a *abortSearch, res abortsRead) {
 }
 
 func (rd *reader) giveBack(a *abortSearch) {
-	for _, e := range a.result.Extents {
-		rd.pool.Release(e.Buf)
-	}
+	Release(rd.pool, a.result.Extents)
 	a.result.Extents = nil
 }
 

@@ -1,7 +1,5 @@
 package segment
 
-import "millrace/internal/arena"
-
 // Where says what Locate found.
 type Where uint8
 
@@ -22,11 +20,4 @@ type Marks struct {
 	Durable    int64 // what the acknowledgement level asks for is done
 	Written    int64 // the journal write has completed
 	End        int64 // next offset to be given
-}
-
-// Extent is a piece of memory of whole batches' bytes; several follow one another.
-// A reference on Buf is held for the reader, who gives it back to the core's pool.
-type Extent struct {
-	Buf *arena.Buf
-	Mem []byte
 }

@@ -222,6 +222,7 @@ func (rd *reader) faulted(r *reading, how *outcome) {
 		panic(v)
 	}
 	rd.complain("reading a segment failed", "file", r.seg.path(partdir.Log), "address", fault.Addr())
+	rd.forget(r.seg) // with the window, where the next reader would fault again
 	rd.of(r.seg).direct = true
 	*how = rd.answer(r, protocol.KafkaStorageError)
 }

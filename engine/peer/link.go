@@ -124,12 +124,15 @@ func (l *Link) End(payload []segment.Extent) {
 	le.PutUint32(head[8:], uint32(size))
 	le.PutUint32(head, bulk.CRC(0, head[4:]))
 	for _, e := range payload {
-		if len(e.Mem) < copyBelow || l.closed {
+		switch {
+		case l.closed:
+			l.set.o.Pool.Release(e.Buf)
+		case len(e.Mem) < copyBelow && !e.Buf.Borrowed(): // borrowed pages may fault
 			o.own.b = append(o.own.b, e.Mem...)
 			l.set.o.Pool.Release(e.Buf)
-			continue
+		default:
+			o.inserts, o.weight = append(o.inserts, insert{len(o.own.b), e}), o.weight+max(e.Buf.Size(), len(e.Mem))
 		}
-		o.inserts, o.weight = append(o.inserts, insert{len(o.own.b), e}), o.weight+max(e.Buf.Size(), len(e.Mem))
 	}
 	l.spoke = true
 	l.wantSend()

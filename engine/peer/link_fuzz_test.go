@@ -9,6 +9,7 @@ import (
 	"unsafe"
 
 	"millrace/internal/arena"
+	"millrace/internal/arena/arenatest"
 	"millrace/netio"
 	"millrace/protocol"
 	"millrace/raftmeta"
@@ -62,6 +63,21 @@ func (e *end) complete(kind netio.Kind, more func() bool, do func(op netio.Op) i
 		op := e.ops[i]
 		e.ops = slices.Delete(e.ops, i, i+1)
 		e.set.Complete(&netio.Completion{Tag: op.Tag, Res: int32(do(op))})
+	}
+}
+
+// Borrowed pages may fault, so a link leaves even a few bytes of them to the kernel, and gives them back.
+func TestBorrowedPagesAreNotTouched(t *testing.T) {
+	e, pages, returned := newEnd(t), arenatest.Faulty(t, make([]byte, 100), 0), 0
+	for range 2 { // open, then closed
+		e.Begin(1)
+		e.End([]segment.Extent{{Buf: e.pool.Borrow(pages, func() { returned++ }), Mem: pages}})
+		e.set.Flush()
+		e.complete(netio.OpSend, func() bool { return true }, func(op netio.Op) int { return int(op.Vec[0].Len) })
+		e.Close()
+	}
+	if returned != 2 {
+		t.Errorf("%d of 2 were given back", returned)
 	}
 }
 

@@ -244,9 +244,7 @@ func (f *feed) read(got segment.Result, limit int64) {
 	f.stream.reads--
 	switch {
 	case f.of == nil:
-		for _, e := range got.Extents {
-			s.o.Pool.Release(e.Buf)
-		}
+		segment.Release(s.o.Pool, got.Extents)
 	case got.Code == protocol.None:
 		f.send(got.Extents, limit)
 		f.enqueue()
@@ -259,7 +257,11 @@ func (f *feed) send(batches []segment.Extent, limit int64) {
 	acked, _ := f.of.Leader.Has(k.link.Node) // no log starts above what it has durable
 	m := records{number: f.want.number, from: f.next, to: limit, start: min(marks.Start, acked), high: marks.High}
 	m.sum = seed(f.of.Log)
-	size := m.sumUp(batches, &k.set.header)
+	size, ok := m.sumUp(batches, &k.set.header)
+	if !ok { // the next read finds out what is wrong
+		segment.Release(k.set.o.Pool, batches)
+		return
+	}
 	if m.counted = m.to > f.to || m.start > f.start; m.counted {
 		lane := f.lane()
 		k.sent.Push(sent{feed: f, to: m.to, start: m.start, lane: lane, size: size})

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"millrace/engine/peer"
+	"millrace/internal/arena"
 	"millrace/internal/bulk"
 	"millrace/protocol"
 	"millrace/protocol/batch"
@@ -92,25 +93,18 @@ const uncovered = 21
 // seed begins the sum over those parts. With the partition in it, sound batches of another one do not pass.
 func seed(l *segment.Log) uint32 { return bulk.CRC(uint32(l.TP.Partition), l.TP.Topic[:]) }
 
-// sumUp completes a message by the batches that it is to carry, and says how many bytes those have. A header may lie in
-// several extents: it is put together in room.
-func (m *records) sumUp(batches []segment.Extent, room *[batch.HeaderSize]byte) (size int) {
-	at := 0 // of the next batch, from the extent at hand on
-	for i, e := range batches {
-		for at < len(e.Mem) {
-			head := e.Mem[at:]
-			if len(head) < len(room) {
-				for n, k := copy(room[:], head), i+1; n < len(room); k++ {
-					n += copy(room[n:], batches[k].Mem)
-				}
-				head = room[:]
-			}
-			m.sum, m.to = bulk.CRC(m.sum, head[:uncovered]), batch.View(head).NextOffset()
-			at += int(batch.View(head).WholeSize())
+// sumUp completes a message by the batches that it is to carry, and says how many bytes those have. Their headers are
+// copied to room. False: one could not be read.
+func (m *records) sumUp(batches []segment.Extent, room *[batch.HeaderSize]byte) (size int, ok bool) {
+	x, head := segment.ReadExtents(batches), batch.View(room[:])
+	ok = arena.Guarded(func() {
+		for x.Read(head) {
+			n := max(int(head.WholeSize()), len(head))
+			m.sum, m.to, size = bulk.CRC(m.sum, head[:uncovered]), head.NextOffset(), size+n
+			x.Skip(n - len(head))
 		}
-		at, size = at-len(e.Mem), size+len(e.Mem)
-	}
-	return size
+	})
+	return size, ok
 }
 
 // sound says whether a payload is whole batches in order, as the leader of that log has sent them, and where they

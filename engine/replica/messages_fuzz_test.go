@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"millrace/engine/peer"
+	"millrace/internal/arena/arenatest"
 	"millrace/protocol/batch"
 	"millrace/segment"
 )
@@ -28,6 +29,13 @@ func TestEveryBitCounts(t *testing.T) {
 				t.Fatalf("bit %d of byte %d", bit, at)
 			}
 		}
+	}
+}
+
+func TestHeaderThatFaults(t *testing.T) {
+	pages := arenatest.Faulty(t, twoBatches(), batch.HeaderSize+10)
+	if _, ok := new(records).sumUp([]segment.Extent{{Mem: pages}}, new([batch.HeaderSize]byte)); ok {
+		t.Error("it was summed")
 	}
 }
 

@@ -171,7 +171,7 @@ func (s *Stream) Unseen(pieces []netio.Vec) (front []netio.Vec, bytes int) {
 func (s *Stream) Seen() bool { return s.seen > 0 }
 
 // Seal is what to send next: the rest of the last time, or what is queued and a beginning of pieces. It is nil when
-// there is no memory. Pieces may be mapped pages that fault (debug.SetPanicOnFault): ErrFault ends the stream.
+// there is no memory. Pieces may be mapped pages that fault: ErrFault ends the stream.
 func (s *Stream) Seal(pieces []netio.Vec) (wire []byte, err error) {
 	if s.Resumes() {
 		return s.out.left, nil
@@ -186,13 +186,16 @@ func (s *Stream) Seal(pieces []netio.Vec) (wire []byte, err error) {
 	if s.out.buf = s.buffers.take(min(want, MaxSend)); s.out.buf == nil {
 		return nil, nil
 	}
-	defer s.faulted(&err)
 	mem := s.out.buf.Mem
 	n := copy(mem, s.queued) // if some is left there is no room for pieces (I3)
 	if s.queued = s.queued[n:]; len(s.queued) == 0 {
 		s.queued = nil
 	}
-	wire = s.seal(mem[:n:len(mem)], pieces)
+	if !arena.Guarded(func() { wire = s.seal(mem[:n:len(mem)], pieces) }) {
+		s.buffers.release(&s.out)
+		s.records = nil
+		return nil, ErrFault
+	}
 	invariant.Check(&wire[0] == &mem[0]) // it has not moved to the heap
 	if mutant.SealFreedEarly {
 		s.buffers.release(&s.out)
@@ -236,18 +239,6 @@ func (s *Stream) seal(out []byte, pieces []netio.Vec) []byte {
 }
 
 func bytesOf(v netio.Vec) []byte { return unsafe.Slice(v.Base, v.Len) }
-
-func (s *Stream) faulted(err *error) {
-	v := recover()
-	if v == nil {
-		return
-	}
-	if _, fault := v.(interface{ Addr() uintptr }); !fault {
-		panic(v)
-	}
-	s.buffers.release(&s.out)
-	s.records, *err = nil, ErrFault
-}
 
 // Sent takes the result of a send, and says how many bytes of the pieces are out with it. Those that were sealed
 // together count when all of them are.

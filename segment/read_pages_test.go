@@ -1,0 +1,53 @@
+package segment
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"millrace/internal/arena/arenatest"
+	"millrace/internal/vfs"
+	"millrace/protocol"
+)
+
+// losingFS has a page cache that loses each window as soon as it is filled, over a disk that cannot give it again.
+type losingFS struct {
+	vfs.FS
+	t testing.TB
+}
+
+type losingPages struct {
+	vfs.Pages
+	t testing.TB
+}
+
+func (f losingFS) Pages(name string, size int64, still bool) vfs.Pages {
+	return losingPages{f.FS.Pages(name, size, still), f.t}
+}
+
+func (p losingPages) Fill(off, n int64, ahead bool) (vfs.Window, error) {
+	w, err := p.Pages.Fill(off, n, ahead)
+	if err == nil {
+		w.Mem = arenatest.Faulty(p.t, w.Mem, 0)
+	}
+	return w, err
+}
+
+// A page that faults fails one read. The next goes past the page cache.
+func TestPageThatFaults(t *testing.T) {
+	c := newColdLog(t, 12, 30_000)
+	s, end := homeOf(c.log), c.log.Marks().End
+	s.rd.fs = losingFS{s.rd.fs, t}
+	read := func() Result {
+		c.now.Mono = c.now.Mono.Add(time.Second) // nobody writes
+		return c.await(s, s.Read(c.log, 0, end, 5000, false))
+	}
+	if res := read(); res.Code != protocol.KafkaStorageError || len(res.Extents) > 0 {
+		t.Fatalf("code %v, %d extents", res.Code, len(res.Extents))
+	}
+	if got := c.take(s, read()); len(got) == 0 || !bytes.HasPrefix(c.naive(0, end, 5000), got) {
+		t.Fatalf("%d other bytes afterwards", len(got))
+	}
+	c.settle()
+	c.stop()
+}
