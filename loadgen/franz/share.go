@@ -101,20 +101,30 @@ type delivery struct {
 	offset int64
 }
 
+// aheadMost is far more than brokers let a partition have in flight. What has not come by then is no message: the
+// marker of a transaction, or compacted away.
+const aheadMost = 1 << 17
+
 // first notes a record. next is the lowest offset of its partition that has not come.
 func (d *deliveries) first(next *atomic.Int64, at delivery) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	low := delivery{at.place, next.Load()}
 	switch {
-	case at.offset < next.Load() || d.ahead[at]:
+	case at.offset < low.offset || d.ahead[at]:
 		return false
-	case at.offset > next.Load():
+	case at == low:
+		low.offset++
+	default:
 		d.ahead[at] = true
-		return true
 	}
-	for at.offset++; d.ahead[at]; at.offset++ {
-		delete(d.ahead, at)
+	for n := 0; n <= aheadMost && low.offset < at.offset-aheadMost; n++ { // no more than so many are noted
+		delete(d.ahead, low)
+		low.offset++
 	}
-	next.Store(at.offset)
+	for low.offset = max(low.offset, at.offset-aheadMost); d.ahead[low]; low.offset++ {
+		delete(d.ahead, low)
+	}
+	next.Store(low.offset)
 	return true
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"millrace/loadgen/result"
 	"millrace/loadgen/workload"
@@ -40,5 +41,32 @@ func TestDeliveriesCountOnce(t *testing.T) {
 	}
 	if len(d.ahead) > 0 {
 		t.Errorf("%v is kept", d.ahead)
+	}
+}
+
+func TestOffsetsWithoutMessagesArePassed(t *testing.T) {
+	d := deliveries{ahead: map[delivery]bool{}}
+	var next atomic.Int64
+	for _, offset := range []int64{0, 2, 3, aheadMost + 1, 1 << 40} {
+		if !d.first(&next, delivery{0, offset}) {
+			t.Errorf("%d has come before", offset)
+		}
+	}
+	if len(d.ahead) != 1 || next.Load() != 1<<40-aheadMost {
+		t.Errorf("%v is kept, %d awaited", d.ahead, next.Load())
+	}
+}
+
+func TestShareGroupReadsABacklog(t *testing.T) {
+	t.Parallel()
+	p := broker.Start(t, "")
+	w := short(workload.Produce, p.Addr)
+	w.Warmup, w.Duration, w.Messages = 0, time.Minute, 1000
+	wrote := run(t, context.Background(), w)
+	w = short(workload.Consume, p.Addr)
+	w.Assign, w.Consumers, w.From, w.Warmup, w.Duration = workload.AssignShare, 3, workload.FromStart, 0, time.Minute
+	r := run(t, context.Background(), w)
+	if whole(t, r); r.Received < wrote.Acked || r.Seconds >= w.Duration.Seconds() {
+		t.Errorf("%d of %d messages in %.0f s", r.Received, wrote.Acked, r.Seconds)
 	}
 }

@@ -241,11 +241,15 @@ func (c *checker) consumers() {
 	}
 }
 
-// shareGroups have no position to tell how far they are: they must be given every offset, as of a load's own messages.
+// shareGroups have no position to tell how far they are: they must be given every offset.
 func (c *checker) shareGroups() {
 	w := c.w
-	if w.Mode != EndToEnd && w.Mode != Mixed || w.From != FromEnd {
-		c.find("assign", "share groups read what the load itself writes: use e2e or mixed, from the end")
+	own := (w.Mode == EndToEnd || w.Mode == Mixed) && w.From == FromEnd
+	if !own && w.Mode != Consume {
+		c.find("assign", "share groups are for consume, and for e2e or mixed from the end")
+	}
+	if w.Again || w.To > 0 {
+		c.find("assign", "a share group reads all there is, once: leave out again and to")
 	}
 	if w.Commit > 0 {
 		c.find("commit", "share groups acknowledge each message and commit no offsets")
