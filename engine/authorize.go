@@ -77,6 +77,7 @@ func (t *shareFetch) denied(c *Core, tp protocol.TopicPartition) bool {
 		t.code, t.found = code, true
 	}
 	row := t.rows.row(tp)
-	row.ErrorCode, row.ErrorMessage, row.Records, row.AcquiredRecords = int16(code), errorText(code), []byte{}, nil
+	row.ErrorCode, row.ErrorMessage, row.AcquiredRecords = int16(code), errorText(code), nil
+	row.letGo(c)
 	return true
 }

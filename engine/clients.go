@@ -154,6 +154,8 @@ func (c *Core) endFetches() {
 		switch t := t.(type) {
 		case *fetchTask:
 			c.reads.ended(c, &t.readPlan)
+		case *shareFetch:
+			t.letGo(c)
 		case *shareHolder:
 			c.shareLeft(t)
 		}

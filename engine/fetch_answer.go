@@ -202,28 +202,31 @@ func countTopics(items []fetchItem) int {
 
 // lineUp puts the pieces of the answer together, which has mem and so many bytes of records.
 func (t *fetchTask) lineUp(mem []byte, records int) conn.Pieces {
-	p := conn.Pieces{Size: len(mem) + records}
-	dst, at := t.pieces[:0], 0
+	p, at := conn.Pieces{Vec: t.pieces[:0], Size: len(mem) + records}, 0
 	for _, cut := range t.cuts {
 		if cut.pos > at {
-			dst = append(dst, conn.Piece(mem[at:cut.pos]))
+			p.Vec = append(p.Vec, conn.Piece(mem[at:cut.pos]))
 			at = cut.pos
 		}
 		it := &t.items[cut.item]
 		s := t.subs[it.core]
 		r := &s.reads[it.read]
 		p.Scarce = p.Scarce || s.scarce
-		for _, e := range s.extents[r.from:r.to] {
-			if dst = append(dst, conn.Piece(e.Mem)); e.Buf.Borrowed() {
-				p.Windows++
-			}
-		}
+		addExtents(&p, s.extents[r.from:r.to])
 	}
 	if at < len(mem) {
-		dst = append(dst, conn.Piece(mem[at:]))
+		p.Vec = append(p.Vec, conn.Piece(mem[at:]))
 	}
-	t.pieces, p.Vec = dst, dst
+	t.pieces = p.Vec
 	return p
+}
+
+func addExtents(p *conn.Pieces, exts []segment.Extent) {
+	for _, e := range exts {
+		if p.Vec = append(p.Vec, conn.Piece(e.Mem)); e.Buf.Borrowed() {
+			p.Windows++
+		}
+	}
 }
 
 // metaMax is the room that the answer takes at most, without its records.

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -35,18 +34,13 @@ func (r *rig) faulting(sound int, begin func()) {
 }
 
 func TestPageFaultsUnderAShareConsumer(t *testing.T) {
-	for _, sound := range []int{10, 1000} { // before records are acquired, and after
-		r, _, _ := coldRig(t, 1)
-		a := newShareClient(r, 0, "a", r.cores[0].topics.byName["t"].meta.ID)
-		r.beginShares(a.topic, 1)
-		r.elapse(time.Second) // nobody writes
-		r.faulting(sound, func() { r.write(a.fd, formatter.AppendRequest(nil, a.request(0, 0), 42)) })
-		a.wants("0: 56 0", a.told(r.answer(a.fd, a.request(0))))
-		r.elapse(time.Minute)
-		if got := a.fetch(0); !strings.HasPrefix(got, "0: 0-") {
-			t.Errorf("after a fault at byte %d it gets %q", sound, got)
-		}
-	}
+	r, _, _ := coldRig(t, 1)
+	a := newShareClient(r, 0, "a", r.cores[0].topics.byName["t"].meta.ID)
+	r.beginShares(a.topic, 1)
+	r.elapse(time.Second) // nobody writes
+	r.faulting(10, func() { r.write(a.fd, formatter.AppendRequest(nil, a.request(0, 0), 42)) })
+	a.wants("0: 56 0", a.told(r.answer(a.fd, a.request(0))))
+	a.wants("0: 0-0 1", a.fetch(0))
 }
 
 func TestPageFaultsUnderACoordinator(t *testing.T) {

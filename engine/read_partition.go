@@ -32,23 +32,28 @@ const unblockPause = clock.Instant(10_000_000)
 // coldMax is how many partitions a fetch has read from the disk on one core: others wait behind them.
 const coldMax = 512
 
+// allowance is how much a reader gets of the bytes that it wants, and whether a first batch may be larger.
+func (b *readTable) allowance(c *Core, want int) (most int, first bool) {
+	pins := c.pinMax()
+	most = min(want, pins/4) // nobody takes all
+	switch {
+	case b.pinned >= 2*pins:
+		return 0, false
+	case b.pinned >= pins:
+		return min(most, smallAnswer), false
+	case b.pinned >= c.pinScarce():
+		return min(most, pinnedPiece), true
+	}
+	return most, true
+}
+
 // serve reads a part on the core that owns its partitions.
 //
 //hot:noalloc
 func (b *readTable) serve(c *Core, s *readSub) {
 	b.letGo(c, s)
-	s.notified, s.pinBlocked, s.moved, s.lacking = false, false, false, 0
-	pins := c.pinMax()
-	left := min(s.maxBytes, pins/4) // nobody takes all
-	first := true
-	switch {
-	case b.pinned >= 2*pins:
-		left, first, s.pinBlocked = 0, false, true
-	case b.pinned >= pins:
-		left, first, s.pinBlocked = min(left, smallAnswer), false, true
-	case b.pinned >= c.pinScarce():
-		left = min(left, pinnedPiece)
-	}
+	left, first := b.allowance(c, s.maxBytes)
+	s.notified, s.pinBlocked, s.moved, s.lacking = false, !first, false, 0
 	for i := range s.reads {
 		r := &s.reads[i]
 		if r.atEnd && r.watch != nil && !r.grown && len(s.reads) >= wideFrom {
@@ -324,15 +329,20 @@ func (b *readTable) pin(exts []segment.Extent) (bytes int) {
 	return bytes
 }
 
-// letGo gives the memory of a part back.
-func (b *readTable) letGo(c *Core, s *readSub) {
-	for i, e := range s.extents {
+// giveBack undoes pin, and releases the extents.
+func (b *readTable) giveBack(c *Core, exts []segment.Extent) {
+	for _, e := range exts {
 		if e.Buf.Readers--; e.Buf.Readers == 0 {
 			b.pinned -= e.Buf.Size()
 		}
 		c.pool.Release(e.Buf)
-		s.extents[i] = segment.Extent{}
 	}
+	clear(exts)
+}
+
+// letGo gives the memory of a part back.
+func (b *readTable) letGo(c *Core, s *readSub) {
+	b.giveBack(c, s.extents)
 	s.extents, s.aborted = s.extents[:0], s.aborted[:0]
 }
 

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"log/slog"
-	"slices"
 	"time"
 
 	"millrace/engine/admin"
@@ -273,7 +272,9 @@ func (l local) Read(offset, end int64, then func(batches []byte, ok bool)) {
 // copied is a copy of what was read, whose memory goes back. False: the disk has failed under it.
 func (c *Core) copied(exts []segment.Extent) (b []byte, ok bool) {
 	defer segment.Release(c.pool, exts)
-	x, n := segment.ReadExtents(exts), segment.Size(exts)
-	ok = arena.Guarded(func() { b = x.AppendTo(slices.Grow(b, n), n) })
-	return b, ok
+	x, b := segment.ReadExtents(exts), make([]byte, segment.Size(exts))
+	if !arena.Guarded(func() { x.Read(b) }) {
+		return nil, false
+	}
+	return b, true
 }

@@ -1,17 +1,14 @@
 package engine
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/engine/admin"
 	"millrace/engine/request"
 	"millrace/engine/share"
 	"millrace/internal/clock"
 	"millrace/internal/heap"
 	"millrace/protocol"
-	"millrace/protocol/hot"
+	"millrace/segment"
 )
 
 // shareFetch is one ShareFetch request. Its acknowledgements and its reading go on side by side; partitions
@@ -35,8 +32,10 @@ type shareFetch struct {
 	slot     heap.Slot // in shareTable.parked
 	reading  bool
 	found    bool // there is something to answer
+	holds    bool // records, too
 	again    bool // there may be more than was read
 	read     bool // the reading is over
+	scarce   bool // readers hold much memory where it has read, or wanted to
 	metered  bool // and a quota has not deferred it
 }
 
@@ -47,7 +46,9 @@ type shareRows struct {
 }
 
 type shareRow struct {
-	tp protocol.TopicPartition
+	tp      protocol.TopicPartition
+	extents []segment.Extent // in place of Records
+	core    int              // on which they are pinned
 	kmsg.ShareFetchResponseTopicPartition
 }
 
@@ -57,8 +58,9 @@ func (r *shareRows) row(tp protocol.TopicPartition) *shareRow {
 		if r.by == nil {
 			r.by = make(map[protocol.TopicPartition]*shareRow)
 		}
-		row = &shareRow{tp, kmsg.NewShareFetchResponseTopicPartition()}
-		row.Partition, row.Records = tp.Partition, []byte{} // null would be a fault to Kafka's client
+		row = &shareRow{tp: tp}
+		row.Default()
+		row.Partition = tp.Partition
 		r.by[tp] = row
 		r.list = append(r.list, row)
 	}
@@ -74,7 +76,11 @@ func (t *shareFetch) begin(c *Core, acks []shareAcks) {
 			t.acks--
 			row := t.rows.row(a.tp)
 			row.AcknowledgeErrorCode, row.AcknowledgeErrorMessage = int16(code), errorText(code)
-			t.finish(c)
+			if t.read {
+				t.finish(c)
+			} else if t.acks == 0 && t.scarce {
+				t.resume(c)
+			}
 		})
 	}
 	// What is read is locked for the member, so a quota decides before.
@@ -99,7 +105,7 @@ func (t *shareFetch) begin(c *Core, acks []shareAcks) {
 // grow with the partitions.
 func (t *shareFetch) pass(c *Core) {
 	t.reading = true
-	for t.at < len(t.turn) && t.records > 0 && t.bytes > 0 && t.code == protocol.None {
+	for t.at < len(t.turn) && t.records > 0 && t.bytes > 0 && t.code == protocol.None && !(t.holds && t.scarce) {
 		fetched := t.next(c)
 		if fetched == nil {
 			continue
@@ -109,7 +115,7 @@ func (t *shareFetch) pass(c *Core) {
 		r := &shareRead{
 			session: t.session.ID, group: t.session.Group, member: t.session.Member,
 			most: t.records, each: int(t.req.BatchSize), exact: t.req.ShareAcquireMode == 1, bytes: t.bytes,
-			wait: shareWait{t.session, fetched, c.id}, lacking: t.least, data: c.shares.buffers.get(),
+			wait: shareWait{t.session, fetched, c.id}, lacking: t.least, lingers: t.acks > 0 || t.holds,
 		}
 		home, answered, inLoop := c.id, false, true
 		c.onOwner(tp, func(on *Core, p *partition) {
@@ -163,8 +169,9 @@ func (t *shareFetch) next(c *Core) *share.Fetched {
 // got takes what was read of a partition.
 func (t *shareFetch) got(c *Core, tp protocol.TopicPartition, r *shareRead) {
 	t.there += r.there
-	if len(r.data) == 0 {
-		c.shares.buffers.put(r.data)
+	if t.holds = t.holds || len(r.extents) > 0; r.scarce {
+		t.scarce = true
+		t.again = t.again || r.lingers && t.acks == 0 // they were stored meanwhile
 	}
 	if r.code == protocol.None && len(r.given) == 0 {
 		return
@@ -172,31 +179,31 @@ func (t *shareFetch) got(c *Core, tp protocol.TopicPartition, r *shareRead) {
 	t.found = true
 	row := t.rows.row(tp)
 	row.ErrorCode, row.ErrorMessage = int16(r.code), errorText(r.code)
-	if len(r.data) > 0 {
-		row.Records = r.data
-	}
+	row.extents, row.core = r.extents, r.core
 	for _, g := range r.given {
 		row.AcquiredRecords = append(row.AcquiredRecords, kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{
 			FirstOffset: g.First, LastOffset: g.Last, DeliveryCount: g.Count,
 		})
 		t.records -= int(g.Last - g.First + 1)
 	}
-	t.bytes -= len(r.data)
+	t.bytes -= segment.Size(r.extents)
 }
 
 // wake is at the member's core: the partition may have something. False: no fetch waits for that.
 func (w shareWait) wake(c *Core) bool {
 	w.fetched.Idle = false
-	switch t, _ := w.session.Waiting.(*shareFetch); {
-	case t == nil || t.read:
-		return false
-	case t.reading:
+	t, _ := w.session.Waiting.(*shareFetch)
+	return t != nil && !t.read && t.resume(c)
+}
+
+// resume has a fetch read once more. False: after the pass that is under way, unless that finds enough.
+func (t *shareFetch) resume(c *Core) bool {
+	if t.reading {
 		t.again = true
-		return false // it may find enough elsewhere
-	default:
-		t.pass(c)
-		return true
+		return false
 	}
+	t.pass(c)
+	return true
 }
 
 // expire answers the fetches that have waited long enough.
@@ -212,76 +219,4 @@ func (s *shareTable) expire(c *Core) {
 			t.finish(c)
 		}
 	}
-}
-
-// finish answers when all is done.
-func (t *shareFetch) finish(c *Core) {
-	if !t.read || t.acks > 0 {
-		return
-	}
-	c.shares.parked.Remove(&t.slot)
-	for _, row := range t.rows.list {
-		if len(row.Records) > 0 {
-			t.denied(c, row.tp)
-		}
-	}
-	resp := kmsg.NewPtrShareFetchResponse()
-	resp.ErrorCode, resp.ErrorMessage = int16(t.code), errorText(t.code)
-	if t.session != nil {
-		if t.session.Waiting == t {
-			t.session.Waiting = nil
-		}
-		resp.AcquisitionLockTimeoutMillis = int32(c.shareSetOf(t.session.Group).Lock.Milliseconds())
-		if t.session.Over() || t.req.ShareSessionEpoch == share.Final {
-			c.endShareSession(t.session) // also what was acquired since its connection ended
-		}
-	}
-	c.scratch.hints.reset()
-	at, bytes := make(map[protocol.TopicID]int), 0
-	for _, row := range t.rows.list {
-		bytes += len(row.Records)
-		i, is := at[row.tp.Topic]
-		if !is {
-			i = len(resp.Topics)
-			at[row.tp.Topic] = i
-			resp.Topics = append(resp.Topics, kmsg.ShareFetchResponseTopic{TopicID: row.tp.Topic})
-		}
-		c.leaderOfShare(t.rq, row.tp, &row.CurrentLeader.LeaderID, &row.CurrentLeader.LeaderEpoch,
-			row.ErrorCode, row.AcknowledgeErrorCode)
-		resp.Topics[i].Partitions = append(resp.Topics[i].Partitions, row.ShareFetchResponseTopicPartition)
-	}
-	for _, e := range c.scratch.hints.nodes {
-		resp.NodeEndpoints = append(resp.NodeEndpoints, shareEndpoint(e))
-	}
-	if t.metered {
-		c.net.Fetched(t.rq.Conn(), bytes)
-	}
-	t.rq.Answer(resp)
-	for _, row := range t.rows.list {
-		c.shares.buffers.put(row.Records)
-		row.Records = nil
-	}
-}
-
-// leaderOfShare tells clients of a partition that is not where they believed.
-func (c *Core) leaderOfShare(rq *request.Request, tp protocol.TopicPartition, node, epoch *int32, codes ...int16) {
-	if !slices.Contains(codes, int16(protocol.NotLeaderOrFollower)) {
-		return
-	}
-	*node, *epoch = -1, -1
-	if leader := c.hint(rq.Session, tp, protocol.NotLeaderOrFollower); leader.Known {
-		*node, *epoch = leader.ID, leader.Epoch
-	}
-}
-
-func shareEndpoint(e hot.Endpoint) kmsg.ShareFetchResponseNodeEndpoint {
-	return kmsg.ShareFetchResponseNodeEndpoint{NodeID: e.ID, Host: e.Host, Port: e.Port, Rack: admin.Nullable(e.Rack)}
-}
-
-func errorText(code protocol.Code) *string {
-	if code == protocol.None || code == protocol.TopicAuthorizationFailed { // Kafka has no words for that here
-		return nil
-	}
-	text := code.Message()
-	return &text
 }

@@ -14,17 +14,21 @@ type shareRead struct {
 	most, each    int // records; in one range of the answer
 	exact         bool
 	bytes         int
+	lingers       bool      // the answer waits for acknowledgements, or has other records
 	lacking       int       // above 0: nothing is acquired, only so many bytes are looked for
 	wait          shareWait // told when there may be more, if there is nothing
 
-	code  protocol.Code
-	data  []byte // comes empty, from the buffers of the member's core
-	given []share.Given
-	there int  // of the bytes that were looked for
-	idle  bool // there is nothing until wait is told
+	code    protocol.Code
+	extents []segment.Extent // the batches of what was given
+	core    int              // on which they are pinned
+	scarce  bool             // readers hold much there
+	given   []share.Given
+	there   int  // of the bytes that were looked for
+	idle    bool // there is nothing until wait is told
 }
 
-// Bounds of what is read at once for a share group: it is copied, and only whole batches can be given.
+// Bounds of what is read at once for a share group: other members wait for the disk, and only whole batches
+// can be given.
 const (
 	shareReadLeast = 16 << 10
 	shareReadMost  = 1 << 20
@@ -62,13 +66,19 @@ func (s *sharePart) read(c *Core, r *shareRead, then func(c *Core)) {
 			r.there = s.bytesFrom(c, from, limit, r.lacking)
 			break
 		}
-		most := min(max(2*s.size*r.most, shareReadLeast), shareReadMost, r.bytes)
-		exts, where := s.part.Log.Locate(from, limit, most, true, nil)
-		if where == segment.Cold {
+		if r.putOff(c) {
+			break
+		}
+		most, first := c.reads.allowance(c, min(max(2*s.size*r.most, shareReadLeast), shareReadMost, r.bytes))
+		exts, where := s.part.Log.Locate(from, limit, most, first, nil)
+		if where == segment.Cold && first {
 			s.readCold(c, r, from, limit, most, then)
 			return
 		}
-		if where != segment.InMemory || len(exts) == 0 {
+		if len(exts) == 0 {
+			if !first {
+				c.reads.blockPins(s.part)
+			}
 			break
 		}
 		var aborted []segment.Abort
@@ -87,6 +97,13 @@ func (s *sharePart) read(c *Core, r *shareRead, then func(c *Core)) {
 		s.wait(r.wait)
 	}
 	then(c)
+}
+
+// putOff says that memory is too scarce for an answer that does not go out at once. So a share coordinator that does
+// not answer cannot make other readers wait.
+func (r *shareRead) putOff(c *Core) bool {
+	r.scarce = c.reads.pinned >= c.pinScarce()
+	return r.scarce && r.lingers
 }
 
 // free is from where on records may be given, and below which offset.
@@ -118,8 +135,10 @@ func (s *sharePart) bytesFrom(c *Core, from, limit int64, bound int) int {
 func (s *sharePart) readCold(c *Core, r *shareRead, from, limit int64, most int, then func(c *Core)) {
 	s.reading = true
 	id := c.shard.Read(s.part.Log, from, limit, max(most, 1), s.set.committed)
+	c.stats.ColdReads++
 	c.results[id] = waiter{part: s.part, fn: func(c *Core, got segment.Result) {
 		s.reading = false
+		c.stats.ColdReadBytes += uint64(segment.Size(got.Extents))
 		switch {
 		case s.gone:
 			segment.Release(c.pool, got.Extents)
@@ -131,6 +150,11 @@ func (s *sharePart) readCold(c *Core, r *shareRead, from, limit int64, most int,
 			r.code = got.Code
 		case len(got.Extents) == 0:
 			s.wait(r.wait)
+		case r.putOff(c) || c.reads.pinned >= c.pinMax(): // other reads have ended before
+			segment.Release(c.pool, got.Extents)
+			s.wake(c)
+			s.read(c, r, then)
+			return
 		case s.acquire(c, r, from, got.Extents, got.Aborted):
 			s.read(c, r, then)
 			return
@@ -140,7 +164,7 @@ func (s *sharePart) readCold(c *Core, r *shareRead, from, limit int64, most int,
 	}}
 }
 
-// acquire gives the member what is free of what was read, whose memory goes back. It says whether to look further: all
+// acquire gives the member what is free of what was read; the rest goes back. It says whether to look further: all
 // of it was for nobody.
 func (s *sharePart) acquire(c *Core, r *shareRead, from int64, exts []segment.Extent, aborts []segment.Abort) bool {
 	defer segment.Release(c.pool, exts)
@@ -161,11 +185,9 @@ func (s *sharePart) acquire(c *Core, r *shareRead, from int64, exts []segment.Ex
 		next, ok := s.rules.Wants(s.limits(c))
 		return ok && next > from
 	}
-	if !arena.Guarded(func() { r.data = b.appendGiven(r.data, exts, r.given) }) {
-		r.code, r.given = protocol.KafkaStorageError, nil // their locks run out, as those of an answer that is lost
-		return false
-	}
-	s.part.bytesOut += uint64(len(r.data))
-	c.stats.BytesOut += uint64(len(r.data))
+	r.extents, r.core = b.hold(exts, r.given), c.id
+	bytes := uint64(c.reads.pin(r.extents))
+	s.part.bytesOut += bytes
+	c.stats.BytesOut += bytes
 	return false
 }

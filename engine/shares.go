@@ -24,7 +24,6 @@ type shareTable struct {
 	counts   share.Counts           // of partitions that are gone
 	tidying  bool
 	batches  shareBatches
-	buffers  shareBuffers
 }
 
 // shareMemoryPart of the memory is what states of share groups may hold.

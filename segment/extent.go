@@ -27,7 +27,7 @@ func Release(pool *arena.Pool, exts []Extent) {
 
 // ExtentReader goes through the bytes of extents. Each call takes fewer than it is asked for only at their end.
 type ExtentReader struct {
-	mem  []byte
+	at   Extent // what is left of the one at hand
 	more []Extent
 }
 
@@ -36,11 +36,11 @@ func ReadExtents(exts []Extent) ExtentReader { return ExtentReader{more: exts} }
 
 // piece takes up to n bytes that lie together.
 func (x *ExtentReader) piece(n int) (b []byte) {
-	for len(x.mem) == 0 && len(x.more) > 0 {
-		x.mem, x.more = x.more[0].Mem, x.more[1:]
+	for len(x.at.Mem) == 0 && len(x.more) > 0 {
+		x.at, x.more = x.more[0], x.more[1:]
 	}
-	n = min(n, len(x.mem))
-	b, x.mem = x.mem[:n], x.mem[n:]
+	n = min(n, len(x.at.Mem))
+	b, x.at.Mem = x.at.Mem[:n], x.at.Mem[n:]
 	return b
 }
 
@@ -59,10 +59,11 @@ func (x *ExtentReader) Read(dst []byte) bool {
 	return len(dst) == 0
 }
 
-// AppendTo appends n bytes.
-func (x *ExtentReader) AppendTo(dst []byte, n int) []byte {
+// Hold appends n bytes as extents, with a reference on each.
+func (x *ExtentReader) Hold(dst []Extent, n int) []Extent {
 	for b := x.piece(n); len(b) > 0; b = x.piece(n) {
-		dst, n = append(dst, b...), n-len(b)
+		x.at.Buf.Hold()
+		dst, n = append(dst, Extent{Buf: x.at.Buf, Mem: b}), n-len(b)
 	}
 	return dst
 }

@@ -96,19 +96,44 @@ func (rq *Request) amend(resp kmsg.Response) {
 	}
 }
 
-// frameKept has room for the usual answer to a ShareFetch, which would be copied again each time that its frame grows.
-const frameKept = 4 << 20
+// frameKept is the largest frame whose memory serves the next answer.
+const frameKept = 1 << 20
+
+func (c *Core) keep(frame []byte) {
+	if cap(frame) <= frameKept {
+		c.frame = frame
+	}
+}
 
 func (rq *Request) send(resp kmsg.Response) {
 	rq.amend(resp)
 	rq.core.Count(rq.Key, Errors(resp)...)
 	frame := rq.encode(rq.core.frame[:0], resp, rq.core.Net.ThrottleMillis(rq.Conn()))
-	if rq.core.Net.RespondCopy(rq.to, frame); cap(frame) <= frameKept {
-		rq.core.frame = frame
-	}
+	rq.core.Net.RespondCopy(rq.to, frame)
+	rq.core.keep(frame)
 	if rq.in != nil {
 		rq.core.recycle(rq.in)
 	}
+}
+
+// AnswerShares is Answer for records that are sent from where they lie: see hot.EncodeShareFetch. lineUp puts them
+// into the gaps, and conn.Set.Released tells task when they are out. False: the connection is over, and it will not.
+func (rq *Request) AnswerShares(resp *kmsg.ShareFetchResponse, task any, size func(protocol.TopicPartition) int,
+	lineUp func(frame []byte, gaps []hot.Gap) conn.Pieces) bool {
+	c, cn := rq.core, rq.Conn()
+	if c.Count(rq.Key, Errors(resp)...); cn == nil {
+		return false
+	}
+	resp.ThrottleMillis = c.Net.ThrottleMillis(cn)
+	frame, gaps := hot.EncodeShareFetch(c.frame[:0], rq.correlation, resp, size)
+	c.keep(frame)
+	b := c.Net.Buffer(cn, len(frame))
+	if b == nil {
+		return false
+	}
+	c.Net.Attach(rq.to, task)
+	c.Net.RespondPieces(cn, rq.to, b, lineUp(append(b.Mem[:0], frame...), gaps))
+	return true
 }
 
 // Reply is Answer as a value.

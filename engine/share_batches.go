@@ -8,9 +8,6 @@ import (
 	"millrace/segment"
 )
 
-// Records for a share consumer are copied: its answer may wait for acknowledgements and other partitions, and must not
-// hold the log's memory meanwhile. So only what it is given is copied, and into memory that was used before.
-
 // shareBatches are the batches that a core has read last for a share group.
 type shareBatches struct {
 	read, aborted []share.Range
@@ -38,9 +35,8 @@ func (s *shareBatches) list(exts []segment.Extent, aborts []segment.Abort) {
 	}
 }
 
-// appendGiven appends those of which something was given.
-func (s *shareBatches) appendGiven(dst []byte, exts []segment.Extent, given []share.Given) []byte {
-	dst = slices.Grow(dst, s.bytes)
+// hold takes references of its own on those of which something was given.
+func (s *shareBatches) hold(exts []segment.Extent, given []share.Given) (dst []segment.Extent) {
 	x, run := segment.ReadExtents(exts), 0
 	for i, r := range s.read {
 		for len(given) > 0 && given[0].Last < r.First {
@@ -53,32 +49,8 @@ func (s *shareBatches) appendGiven(dst []byte, exts []segment.Extent, given []sh
 			run += s.sizes[i]
 			continue
 		}
-		dst, run = x.AppendTo(dst, run), 0
+		dst, run = x.Hold(dst, run), 0
 		x.Skip(s.sizes[i])
 	}
-	return x.AppendTo(dst, run)
-}
-
-// shareBuffers have held records that are sent. New ones would be cleared and collected each time.
-type shareBuffers struct {
-	free  [][]byte
-	bytes int
-}
-
-// shareBuffersMost is how many bytes of them a core keeps.
-const shareBuffersMost = 16 << 20
-
-// get is an empty one, or nil.
-func (s *shareBuffers) get() (b []byte) {
-	if n := len(s.free) - 1; n >= 0 {
-		b, s.free[n], s.free = s.free[n], nil, s.free[:n]
-		s.bytes -= cap(b)
-	}
-	return b
-}
-
-func (s *shareBuffers) put(b []byte) {
-	if cap(b) > 0 && s.bytes+cap(b) <= shareBuffersMost {
-		s.free, s.bytes = append(s.free, b[:0]), s.bytes+cap(b)
-	}
+	return x.Hold(dst, run)
 }

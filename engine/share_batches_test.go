@@ -8,13 +8,15 @@ import (
 	"testing"
 
 	"millrace/engine/share"
+	"millrace/internal/arena"
 	"millrace/segment"
 )
 
-// Wherever extents end, also within headers, the batches are copied of which a record was given.
-func TestGivenBatchesAreCopied(t *testing.T) {
+// Wherever extents end, also within headers, the batches are held of which a record was given.
+func TestGivenBatchesAreHeld(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	var s shareBatches
+	c := &Core{pool: arena.New(1 << 20)}
 	for range 500 {
 		var log, want []byte
 		var read []share.Range
@@ -31,11 +33,15 @@ func TestGivenBatchesAreCopied(t *testing.T) {
 			first += n
 		}
 		var exts []segment.Extent
+		lent := 0
 		for mem := range slices.Chunk(log, 1+rng.IntN(300)) {
-			exts = append(exts, segment.Extent{Mem: mem})
+			exts = append(exts, segment.Extent{Buf: c.pool.Borrow(mem, func() { lent-- }), Mem: mem})
+			lent++
 		}
 		s.list(exts, nil)
-		if got := s.appendGiven(nil, exts, given); !slices.Equal(s.read, read) || !bytes.Equal(got, want) {
+		held := s.hold(exts, given)
+		segment.Release(c.pool, exts)
+		if got, _ := c.copied(held); lent != 0 || !slices.Equal(s.read, read) || !bytes.Equal(got, want) {
 			t.Fatalf("%v of %v: %d bytes of %v, want %d", given, read, len(got), s.read, len(want))
 		}
 	}
