@@ -59,7 +59,7 @@ func (s *scenarioRun) run(cmd *cobra.Command, args []string) error {
 	if s.file != "" || s.hlog != "" {
 		return misused("loadgen run may have several results: --dir writes them all")
 	}
-	file, err := workload.ReadScenario(args[0], s.given)
+	file, err := workload.ReadScenario(args[0], s.given, s.only...)
 	if err != nil {
 		return &failure{exitUsage, err}
 	}

@@ -22,8 +22,8 @@ type Scenario struct {
 const maxScenario = 1 << 20
 
 // ReadScenario reads a scenario file, or a workload file of the OpenMessaging Benchmark. The
-// overrides (option → text) win over what the file says.
-func ReadScenario(path string, overrides map[string]string) (*Scenario, error) {
+// overrides (option → text) win over what the file says. only: as for Parse.
+func ReadScenario(path string, overrides map[string]string, only ...string) (*Scenario, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("loadgen: scenario: %w", err)
@@ -36,7 +36,7 @@ func ReadScenario(path string, overrides map[string]string) (*Scenario, error) {
 	if len(data) > maxScenario {
 		return nil, fmt.Errorf("loadgen: scenario %s: over %d bytes", path, maxScenario)
 	}
-	s, err := Parse(data, filepath.Dir(path), overrides)
+	s, err := Parse(data, filepath.Dir(path), overrides, only...)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -48,8 +48,8 @@ func ReadScenario(path string, overrides map[string]string) (*Scenario, error) {
 
 // Parse reads a scenario, in our form or the OpenMessaging Benchmark's. Files that it names are
 // looked for from dir on. Every load has passed Check, apart from a rate that is a share of
-// another load's.
-func Parse(data []byte, dir string, overrides map[string]string) (*Scenario, error) {
+// another load's; if only names some, then those: the overrides need not suit loads that do not run.
+func Parse(data []byte, dir string, overrides map[string]string, only ...string) (*Scenario, error) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(data, &doc); err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func Parse(data []byte, dir string, overrides map[string]string) (*Scenario, err
 	if err != nil {
 		return nil, err
 	}
-	return s, s.check(overrides)
+	return s, s.check(overrides, only...)
 }
 
 // parser of our own form.
@@ -185,8 +185,8 @@ func (p *parser) resolve(o *Option, text string) string {
 	return text
 }
 
-// check names the loads, lays the overrides over them and checks each.
-func (s *Scenario) check(overrides map[string]string) error {
+// check names the loads, lays the overrides over them and checks each, or only some.
+func (s *Scenario) check(overrides map[string]string, only ...string) error {
 	seen := make(map[string]bool)
 	for i := range s.Loads {
 		w := &s.Loads[i]
@@ -209,6 +209,9 @@ func (s *Scenario) check(overrides map[string]string) error {
 	}
 	for i := range s.Loads {
 		w := s.Loads[i].Clone()
+		if len(only) > 0 && !slices.Contains(only, w.Name) {
+			continue
+		}
 		if !w.Rate.Resolved() {
 			w.Rate = Rate{PerSecond: 1e6} // what it will be is checked when it is known
 		}

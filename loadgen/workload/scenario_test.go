@@ -179,3 +179,12 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestOverridesNeedNotSuitLoadsThatDoNotRun(t *testing.T) {
+	file := []byte("loads: [{name: a, mode: consume}, {name: b, mode: consume, client: franz, assign: share}]")
+	for only, refused := range map[string]bool{"a": false, "b": true} {
+		if _, err := Parse(file, ".", map[string]string{"again": "true"}, only); (err != nil) != refused {
+			t.Errorf("only %s: %v", only, err)
+		}
+	}
+}
