@@ -233,7 +233,7 @@ func (b *Broker) known() segment.Known {
 	for _, t := range img.Topics() {
 		k.Topics = append(k.Topics, segment.KnownTopic{
 			ID: t.ID, Name: t.Name, Partitions: int32(len(t.Partitions)),
-			Config: logConfig(configs.Topic(img, t)),
+			Config: logConfig(t.Name, configs.Topic(img, t)),
 		})
 	}
 	return k

@@ -107,7 +107,7 @@ func (k *cluster) topicConfig(t *raftmeta.Topic) *configdef.TopicConfig {
 }
 
 // logConfig is the part of a topic's configuration that storage obeys.
-func logConfig(t *configdef.TopicConfig) segment.LogConfig {
+func logConfig(name string, t *configdef.TopicConfig) segment.LogConfig {
 	millis := t.SegmentMs
 	if t.CleanupCompact { // else what is old could not be compacted in time
 		millis = min(millis, max(t.MaxCompactionLagMs, 1))
@@ -127,5 +127,7 @@ func logConfig(t *configdef.TopicConfig) segment.LogConfig {
 		MinLagMillis:          t.MinCompactionLagMs,
 		MaxLagMillis:          t.MaxCompactionLagMs,
 		DeleteRetentionMillis: t.DeleteRetentionMs,
+
+		OfConsumers: name == admin.OffsetsTopic || name == admin.SharesTopic,
 	}
 }

@@ -261,8 +261,9 @@ func (c *Core) acceptPartition(handoff *segment.Handoff, counts moveCounts, done
 	if top == nil { // deleted on the way: its files are still there
 		c.shard.Drop(c.shard.Import(handoff, segment.DefaultConfig()))
 	} else {
-		c.shard.Import(handoff, logConfig(top.cfg))
-		p := c.newPartition(top, handoff.TP, logConfig(top.cfg))
+		lc := logConfig(top.meta.Name, top.cfg)
+		c.shard.Import(handoff, lc)
+		p := c.newPartition(top, handoff.TP, lc)
 		p.Leader = counts.leader
 		p.messagesIn, p.bytesIn, p.bytesOut = counts.messagesIn, counts.bytesIn, counts.bytesOut
 		own := &top.parts[handoff.TP.Partition]

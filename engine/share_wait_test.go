@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -108,5 +109,23 @@ func TestShareSessionHasABound(t *testing.T) {
 		r.produce(1)
 		m.epoch = share.Initial
 		m.wants("0: 0-0 1", m.fetch(0))
+	})
+}
+
+// Old data is read slowly for the sake of producers, not for that of its readers' own acknowledgements.
+func TestAcknowledgementsAreNotWriters(t *testing.T) {
+	eachShareCrowd(t, func(r shareCrowd) {
+		written := func() bool {
+			lately, _ := r.cores[0].shard.Writers()
+			return lately
+		}
+		m := r.members[0]
+		r.elapse(time.Second)
+		r.produce(1)
+		m.wants("true", written())
+		r.elapse(time.Second)
+		m.wants("0: 0-0 1", m.fetch())
+		m.wants("NONE", m.acknowledge(0, 0, 0, share.Accept).String())
+		m.wants("false", written())
 	})
 }

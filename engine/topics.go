@@ -181,7 +181,7 @@ func (c *Core) update(top *topic, meta *raftmeta.Topic) {
 	old, policy := top.meta, top.policy
 	top.meta, top.policy = meta, t.image.Policy(meta)
 	top.cfg = c.topicConfig(meta)
-	lc := logConfig(top.cfg)
+	lc := logConfig(meta.Name, top.cfg)
 	for i := len(top.parts); i < len(meta.Partitions); i++ {
 		tp := protocol.TopicPartition{Topic: meta.ID, Partition: int32(i)}
 		pl := owner{core: segment.CoreOf(tp, c.cfg.Journals)}

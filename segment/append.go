@@ -35,7 +35,7 @@ func (s *Shard) AppendReplica(l *Log, v batch.View, gap bool, now int64) Seq {
 }
 
 // append: in is nil, or as for AppendReceived.
-func (s *Shard) append(l *Log, v batch.View, in *arena.Buf, now int64) Seq {
+func (s *Shard) append(l *Log, v batch.View, in *arena.Buf, now int64) (seq Seq) {
 	invariant.Check(l.host == s && !l.dropped && !s.frozen(l))
 	g := l.roomFor(v, now)
 	if s.uncached() {
@@ -49,11 +49,12 @@ func (s *Shard) append(l *Log, v batch.View, in *arena.Buf, now int64) Seq {
 	l.take(g, v, in, now)
 	if through {
 		s.awaitThrough(g)
-		return s.j.AppendThrough(&l.journal, &e, len(v), abs, l.marks.End)
-	}
-	seq := s.j.Append(&l.journal, &e, v, abs, l.marks.End)
-	if l.flushable(s.eager()) {
+		seq = s.j.AppendThrough(&l.journal, &e, len(v), abs, l.marks.End)
+	} else if seq = s.j.Append(&l.journal, &e, v, abs, l.marks.End); l.flushable(s.eager()) {
 		s.queueFlush(l)
+	}
+	if !l.cfg.OfConsumers {
+		s.produced = seq
 	}
 	return seq
 }

@@ -18,6 +18,10 @@ type LogConfig struct {
 	MinLagMillis          int64   // min.compaction.lag.ms
 	MaxLagMillis          int64   // max.compaction.lag.ms
 	DeleteRetentionMillis int64   // delete.retention.ms
+
+	// OfConsumers: its records say how far consumers are. They are no reason to read old data slowly, or a consumer
+	// would be slowed for the sake of its own commits.
+	OfConsumers bool
 }
 
 // DefaultConfig is Kafka's.

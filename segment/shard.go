@@ -58,6 +58,7 @@ type Shard struct {
 	work
 
 	advanced, told []*Log
+	produced       Seq // the last append for whose sake readers hold back
 	err            error
 	full           bool          // no space: tried again at fullUntil
 	fullUntil      clock.Instant //
@@ -267,9 +268,9 @@ func (s *Shard) Results(now clock.Now) []Result { return s.rd.takeResults(now.Mo
 // Writers says whether any core has written lately, and whether this one has a write on its way, as of the last Turn.
 func (s *Shard) Writers() (lately, now bool) { return !s.rd.budget.Alone(), s.rd.budget.Writing() }
 
-// writers says what the disk is at, besides reads.
+// writers says what the disk does for producers.
 func (s *Shard) writers() readcache.Writers {
-	writing := s.j.Writing() || len(s.through.logs) > 0
+	writing := s.j.Writing() && s.j.Durable() < s.produced || len(s.through.logs) > 0
 	if writing {
 		s.shared.wrote.Store(int64(s.now.Mono))
 	}
