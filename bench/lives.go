@@ -70,6 +70,7 @@ func (b *brokers) partitionLoads() []*record.Load {
 		b.followed("share-members", "1 000 messages/s in one partition, a share group of 100"),
 		b.followed("share-busy", "50 000 messages/s over 4 partitions, a share group of 8"),
 		b.followed("share-large", "2 500 messages/s of 10 KiB, four share groups"),
+		b.shareBacklog("queue-small", "600MB", "200B", "70"), b.shareBacklog("queue-large", "2GB", "15KiB", "4"),
 		alone(0, "many", manyTitle, manyHow, both, b.many, goal(record.Creation), most(record.Resident, 150e6),
 			most(record.Descriptors, 20_000), goal(record.IdleCPU), goal(record.Messages), least(record.ManyShare, 0.8),
 			most(record.StartKilled, 1), most(record.Stop, 5), most(record.StartClean, 1)),

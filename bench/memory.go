@@ -152,9 +152,12 @@ func (b *brokers) backlog(name, title, each string, args ...string) *record.Load
 		return p.passes(ctx, l, "gather", args...)
 	})
 	return alone(0, name, "1 GB in "+title+" from the start, three times",
-		"bin/loadgen run bench/scenarios/"+shortFile+" --only scatter,gather", both, measure, goal(record.Pass1Cost),
-		goal(record.Pass2Cost), goal(record.Pass3Cost), goal(record.Pass1Bytes), goal(record.Pass2Bytes),
-		goal(record.Pass3Bytes))
+		"bin/loadgen run bench/scenarios/"+shortFile+" --only scatter,gather", both, measure, passGoals()...)
+}
+
+func passGoals() []record.Asked {
+	return []record.Asked{goal(record.Pass1Cost), goal(record.Pass2Cost), goal(record.Pass3Cost),
+		goal(record.Pass1Bytes), goal(record.Pass2Bytes), goal(record.Pass3Bytes)}
 }
 
 // deepBacklog is read from the disk by consumers that go round their partitions: each answer needs other indexes.
@@ -170,6 +173,19 @@ func (b *brokers) deepBacklog(partitions string) *record.Load {
 	return alone(0, name, amount+" in "+partitions+" partitions from the start, four consumers",
 		"bin/loadgen run bench/scenarios/"+shortFile+" --only pile,catch-up", both, measure,
 		goal(record.CPUPerGB, 1.3), goal(record.Bytes))
+}
+
+// shareBacklog is read from the disk by a share group, and then by two more.
+func (b *brokers) shareBacklog(name, amount, size, batch string) *record.Load {
+	measure := b.afresh(name, func(ctx context.Context, p *phases, l *record.Load) (*record.Sample, error) {
+		if _, err := p.run(ctx, "enqueue", "--max-bytes", amount, "--size", size, "--batch", batch); err != nil {
+			return nil, err
+		}
+		dropCache(ctx, p.c)
+		return p.passes(ctx, l, "dequeue")
+	})
+	return alone(0, name, amount+" in messages of "+size+", three share groups of 8 one after the other",
+		"bin/loadgen run bench/scenarios/"+shortFile+" --only enqueue,dequeue", both, measure, passGoals()...)
 }
 
 // smallBatches is old data as producers leave it that do not linger, read again once it is in the page cache.

@@ -74,6 +74,10 @@ loads:
      consumers: 8, batch: 100, linger: 5ms, rate: 50000, warmup: 5s, duration: 10s}
   - {name: share-large, mode: e2e, client: franz, assign: share, topic: share-large, create: true, groups: 4,
      size: 10KiB, batch: 90, linger: 25ms, rate: 2500, warmup: 5s, duration: 10s}
+  - {name: enqueue, mode: produce, topic: queue, create: true, connections: 4, in-flight: 16, size: 15KiB, batch: 4,
+     warmup: 0s, duration: 10m, max-bytes: 2GB}
+  - {name: dequeue, mode: consume, client: franz, assign: share, topic: queue, consumers: 8, from: start, warmup: 0s,
+     duration: 10m}
   - {name: pile, mode: produce, topic: piled, create: true, partitions: 32, connections: 4, in-flight: 64, batch: 64,
      warmup: 0s, duration: 20m, max-bytes: 20GB}
   - {name: catch-up, mode: consume, topic: piled, consumers: 4, from: start, fetch-bytes: 50MiB, partition-bytes: 1MiB,
