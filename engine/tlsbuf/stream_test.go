@@ -3,10 +3,12 @@ package tlsbuf
 import (
 	"bytes"
 	"math/rand/v2"
+	"os"
+	"runtime/debug"
+	"syscall"
 	"testing"
 
 	"millrace/internal/arena"
-	"millrace/internal/arena/arenatest"
 	"millrace/internal/tlsio/fake"
 	"millrace/netio"
 )
@@ -50,7 +52,17 @@ func TestSeal(t *testing.T) {
 }
 
 func TestPageThatFaults(t *testing.T) {
-	pages := arenatest.Faulty(t, make([]byte, 8192), 5000)
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	empty, err := os.Create(t.TempDir() + "/empty")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer empty.Close()
+	pages, err := syscall.Mmap(int(empty.Fd()), 0, 8192, syscall.PROT_READ, syscall.MAP_SHARED)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = syscall.Munmap(pages) }()
 	s := stream(1 << 30)
 	if _, err := s.Seal([]netio.Vec{piece(pages)}); err != ErrFault || s.Last() != nil || s.buffers.Held() != 0 {
 		t.Fatalf("%v, %d bytes held", err, s.buffers.Held())
