@@ -115,10 +115,7 @@ func (l *Link) Begin(kind uint8) *Codec {
 //
 //hot:noalloc
 func (l *Link) End(payload []segment.Extent) {
-	o, size := &l.out, 0
-	for _, e := range payload {
-		size += len(e.Mem)
-	}
+	o, size := &l.out, segment.Size(payload)
 	head := o.own.b[o.begun:]
 	le.PutUint32(head[4:], uint32(len(head)-headerSize))
 	le.PutUint32(head[8:], uint32(size))

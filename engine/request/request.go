@@ -124,7 +124,7 @@ func (rq *Request) AnswerShares(resp *kmsg.ShareFetchResponse, task any, size fu
 	if c.Count(rq.Key, Errors(resp)...); cn == nil {
 		return false
 	}
-	resp.ThrottleMillis = c.Net.ThrottleMillis(cn)
+	resp.Version, resp.ThrottleMillis = rq.Version, c.Net.ThrottleMillis(cn)
 	frame, gaps := hot.EncodeShareFetch(c.frame[:0], rq.correlation, resp, size)
 	c.keep(frame)
 	b := c.Net.Buffer(cn, len(frame))

@@ -1,8 +1,6 @@
 package hot
 
 import (
-	"encoding/binary"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/protocol"
@@ -14,7 +12,7 @@ func EncodeShareFetch(dst []byte, correlation int32, resp *kmsg.ShareFetchRespon
 	size func(protocol.TopicPartition) int) (frame []byte, gaps []Gap) {
 	const noTags = 0
 	start, records := len(dst), 0
-	dst = append(appendInt32(appendInt32(dst, 0), correlation), noTags)
+	dst = AppendResponseHeader(dst, protocol.ShareFetch, resp.Version, correlation)
 	dst = appendError(appendInt32(dst, resp.ThrottleMillis), resp.ErrorCode, resp.ErrorMessage)
 	dst = appendCount(appendInt32(dst, resp.AcquisitionLockTimeoutMillis), len(resp.Topics), true)
 	for _, t := range resp.Topics {
@@ -45,7 +43,7 @@ func EncodeShareFetch(dst []byte, correlation int32, resp *kmsg.ShareFetchRespon
 		dst = append(appendOptional(appendInt32(dst, e.Port), e.Rack), noTags)
 	}
 	dst = append(dst, noTags)
-	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4+records))
+	SetSize(dst[start:], records)
 	return dst, gaps
 }
 
