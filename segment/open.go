@@ -190,6 +190,7 @@ func (op *opening) run() error {
 	}
 	sh := &shared{logDirs: logDirs{dirs: op.o.logDirs(), count: make([]int, len(op.o.logDirs()))}}
 	sh.unfinished.Store(int32(op.cores))
+	sh.coldRate.PerSecond = op.o.ColdRate
 	op.shards = make([]*Shard, op.cores)
 	for i := range op.shards {
 		op.shards[i] = &Shard{shared: sh, log: new(logbuf.Buffer)}
@@ -274,7 +275,7 @@ func (s *Shard) init(o *Options, core, cores int, epoch uint64, pool *arena.Pool
 	s.rd = reader{
 		work: &s.work, files: &s.files, pool: pool, reuse: &s.mem.reuse, fs: o.FS, owners: &s.shared.owners, log: s.log,
 		open: s.openToRead, window: o.PageWindow, cache: readcache.New(pool, s.mem.evict),
-		tables: newTableCache(pool.Budget()), budget: readcache.Budget{Rate: o.ColdRate / int64(cores)},
+		tables: newTableCache(pool.Budget()), budget: readcache.Budget{Rate: &s.shared.coldRate},
 	}
 	s.logs = map[protocol.TopicPartition]*Log{}
 	s.files = openFiles{work: &s.work, most: max(o.OpenFiles/cores, 8)}

@@ -198,10 +198,7 @@ func (rd *reader) due() bool { return rd.more || len(rd.results) > 0 }
 
 // next is when a turn has something to do for readers, without a completion.
 func (rd *reader) next(now clock.Instant) clock.Instant {
-	at := clock.Never
-	if rd.fills.Len() > 0 && rd.budget.Room() {
-		at = rd.budget.Next(now)
-	}
+	at := rd.budget.Next(now, rd.fills.Len() > 0)
 	if rd.queue.Len()+rd.needy.Len() > 0 {
 		at = min(at, now.Add(retryMemory))
 	}

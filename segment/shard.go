@@ -86,6 +86,7 @@ type shared struct {
 	owners          partdir.Owners // of partitions' directories
 
 	cleaners cleaners
+	coldRate readcache.Rate
 
 	mu      sync.Mutex
 	logDirs logDirs

@@ -1,6 +1,7 @@
 package readcache
 
 import (
+	"sync/atomic"
 	"time"
 
 	"millrace/internal/arena"
@@ -20,7 +21,7 @@ import (
 // who waited for it has yet to send the next request. So reads are few enough for those moments,
 // and much credit may gather before one goes at any other.
 type Budget struct {
-	Rate int64 // bytes a second that this core's readers get beside writers
+	Rate *Rate
 
 	Reads int // that may be in flight, or smallReads times as many small ones
 	Slice int // bytes of one
@@ -31,13 +32,23 @@ type Budget struct {
 
 	flying  Load
 	beside  bool          // somebody writes
-	credit  int64         // bytes that may be read meanwhile; below zero: owed
+	until   clock.Instant // and counts so until then
+	spent   int64         // bytes that the credit lacks to be full
 	counted clock.Instant // until when time, and
 	matched uint64        // up to where what was written counts in it
+	sharing bool          // this core is one of Rate.cores
+	others  int64         // so many were besides it when the turn began
 	writing bool          // this core's journal write is on its way
 	ended   clock.Instant // when the last one had
 	next    clock.Instant // a read may go then
 	worked  clock.Instant // when readers last went on
+}
+
+// Rate is what the readers of all cores get beside writers. It goes in equal parts to the cores whose credit is not
+// full, so what one does not use the others have (generalized processor sharing: Parekh and Gallager, 1993).
+type Rate struct {
+	PerSecond int64 // bytes
+	cores     atomic.Int64
 }
 
 // Writers is what the journals do.
@@ -76,35 +87,53 @@ func (b *Budget) Turn(now clock.Instant, w Writers) {
 		b.ended = now
 	}
 	passed := min(now-b.counted, writersFor)
-	b.credit += int64(passed)*b.Rate/int64(time.Second) + besideShare*int64(w.Bytes-b.matched)
-	late := b.late()
-	b.credit = min(b.credit, late)
-	b.counted, b.matched = now, w.Bytes
-	if b.beside = w.Last > 0 && now < w.Last+writersFor; !b.beside {
-		b.Reads, b.Slice, b.Work, b.credit, b.Held = aloneReads, aloneSlice, aloneWork, 0, false
+	b.spent = max(b.spent-int64(passed)*b.part()/int64(time.Second)-besideShare*int64(w.Bytes-b.matched), 0)
+	b.counted, b.matched, b.until = now, w.Bytes, w.Last+writersFor
+	if b.beside = w.Last > 0 && now < b.until; !b.beside {
+		b.Reads, b.Slice, b.Work, b.spent, b.Held = aloneReads, aloneSlice, aloneWork, 0, false
+		b.share()
 		return
 	}
-	times := int(max(b.Rate/DefaultRate, 1)) // a higher rate would not be reached in such small steps
+	b.share()
+	times := int(max(b.part()/DefaultRate, 1)) // a higher rate would not be reached in such small steps
 	b.Slice, b.Work = min(times*besideSlice, aloneSlice), min(times*besideWork, aloneWork)
 	b.Reads = min(times*besideSlice/b.Slice, aloneReads)
-	b.Held = (w.Now || ended) && b.credit < late && now < b.worked+patience
+	b.Held = (w.Now || ended) && b.spent > 0 && now < b.worked+patience
 	b.Soon = ended
-	b.next = b.due(late)
-	if soon := b.due(0); !w.Now && soon < b.ended+gap {
+	b.next = b.due(0)
+	if soon := b.due(b.full()); !w.Now && soon < b.ended+gap {
 		b.next = soon
 	}
 }
 
-// late is the most credit that there can be.
-func (b *Budget) late() int64 { return max(b.Rate*int64(lateAfter)/int64(time.Second), lateLeast) }
+// share has the core take part in the rate for as long as it lacks credit.
+func (b *Budget) share() {
+	switch lacks := b.spent > 0; {
+	case lacks && !b.sharing:
+		b.Rate.cores.Add(1)
+	case !lacks && b.sharing:
+		b.Rate.cores.Add(-1)
+	}
+	if b.others, b.sharing = b.Rate.cores.Load(), b.spent > 0; b.sharing {
+		b.others--
+	}
+}
 
-// due is when there will be so much credit.
-func (b *Budget) due(credit int64) clock.Instant {
-	if credit <= b.credit {
+// part is this core's of the rate.
+func (b *Budget) part() int64 { return max(b.Rate.PerSecond/(b.others+1), 1) }
+
+// full is the most credit that there can be.
+func (b *Budget) full() int64 {
+	return max(b.Rate.PerSecond*int64(lateAfter)/int64(time.Second), lateLeast) / (b.others + 1)
+}
+
+// due is when the credit will lack no more than so much, or the writers be gone.
+func (b *Budget) due(lack int64) clock.Instant {
+	if b.spent <= lack {
 		return b.counted
 	}
 	// And a little: a turn that is a byte too early would come again and again.
-	return b.counted.Add(time.Duration((credit-b.credit)*int64(time.Second)/b.Rate) + time.Microsecond)
+	return min(b.counted.Add(time.Duration((b.spent-lack)*int64(time.Second)/b.part())+time.Microsecond), b.until)
 }
 
 // Alone says that nobody writes.
@@ -135,7 +164,10 @@ func (b *Budget) Sent(n int) Load {
 	if n > small {
 		load = smallReads
 	}
-	b.credit -= int64(n)
+	if b.beside {
+		b.spent += int64(n)
+		b.share()
+	}
 	b.flying += load
 	return load
 }
@@ -143,10 +175,16 @@ func (b *Budget) Sent(n int) Load {
 // Done says that a read is over.
 func (b *Budget) Done(load Load) { b.flying -= load }
 
-// Next is when a read may go that could not now; clock.Never: nothing is to be waited for.
-func (b *Budget) Next(now clock.Instant) clock.Instant {
-	if b.MayRead(now) {
+// Next is when a turn is wanted: for a read that waits and could not go now, or to leave the rate to other cores.
+// clock.Never: for neither.
+func (b *Budget) Next(now clock.Instant, waits bool) clock.Instant {
+	switch {
+	case waits && b.Room() && !b.MayRead(now):
+		return b.next
+	case !b.sharing:
 		return clock.Never
+	case b.others == 0: // not worth a wake after each read
+		return b.until
 	}
-	return b.next
+	return b.due(0)
 }
