@@ -174,6 +174,6 @@ func (c *Core) publish(p *partition, high int64) {
 	if p.Shared() {
 		c.replicas.Published(&p.Replica)
 	}
+	c.reads.grown(c, p, was, int(p.Log.Published()-published)) // first: no watch is to outlast an acknowledgement
 	p.commits.settle(c, high, protocol.None)
-	c.reads.grown(c, p, was, int(p.Log.Published()-published))
 }

@@ -84,12 +84,15 @@ func (t *fetchTask) free(c *Core) {
 			}
 		}
 	}
-	t.ticket, t.by = session.Ticket{}, fetchClient{}
+	t.ticket, t.by, t.watches = session.Ticket{}, fetchClient{}, nil
 	t.next, c.fetches.free = c.fetches.free, t
 }
 
 // close is part of reader: the session's next request may come in.
 func (t *fetchTask) close(c *Core) {
+	if t.watches.waiting == &t.readPlan {
+		t.watches.waiting = nil
+	}
 	if t.ticketed {
 		c.fetches.sessions.End(t.ticket)
 		t.ticketed = false
@@ -121,6 +124,8 @@ func (c *Core) fetch(f *conn.Frame) {
 	t.maxBytes, t.sealed = c.net.FetchMax(cn, t.maxBytes), cn.Sealed()
 	t.minBytes = min(int(max(rq.MinBytes, 0)), t.maxBytes)
 	t.deadline = c.now.Mono + clock.Instant(max(rq.MaxWaitMillis, 0))*1_000_000
+	t.waits, t.watches = t.minBytes > 0 && rq.MaxWaitMillis > 0, c.watchesOf(cn)
+	t.watches.waiting = &t.readPlan
 	t.ticket, t.code = c.fetches.sessions.Open(c.now.Mono, f.Version, rq)
 	if t.ticketed = t.code == protocol.None; t.ticketed {
 		t.joinSession(c)

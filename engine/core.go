@@ -274,7 +274,11 @@ func (c *Core) take(m message, from int) {
 	case msgReadFree:
 		c.reads.freed(c, m.read)
 	case msgReadNotify:
-		c.reads.notified(m.read.plan)
+		if m.read.plan == nil {
+			m.read.endWatch(c)
+		} else {
+			c.reads.notified(m.read.plan)
+		}
 	case msgReadRecall:
 		c.reads.unpin(c, m.read)
 		c.sendTo(from, message{kind: msgReadFree, read: m.read})

@@ -16,6 +16,7 @@ type readTable struct {
 	woken      []*readPlan   // of those
 	pinBlocked []*partition  // with reads that got nothing, because readers hold too much
 	unblocked  clock.Instant // when those were last read again
+	watches    watchTable
 }
 
 // pinnedPiece is how large answers may get while readers hold much of the hot tail:
@@ -172,9 +173,10 @@ func (s *readSub) leaveOut(r *partitionRead, all []segment.Abort) {
 
 // deliverFetched sends a part that has been read home.
 func (c *Core) deliverFetched(s *readSub) {
-	s.bytes, s.scarce = 0, c.reads.pinned >= c.pinScarce()
+	s.bytes, s.scarce, s.atEnd = 0, c.reads.pinned >= c.pinScarce(), s.home != c.id
 	for i := range s.reads {
-		s.bytes += s.reads[i].bytes
+		r := &s.reads[i]
+		s.bytes, s.atEnd = s.bytes+r.bytes, s.atEnd && r.atEnd && r.watch != nil
 	}
 	c.deliver(s.home, message{kind: msgReadDone, read: s})
 }
@@ -246,7 +248,7 @@ func (b *readTable) grown(c *Core, part *partition, was segment.Marks, bytes int
 	stable := part.Log.Marks().LastStable
 	for _, w := range slices.Backward(part.watchers) { // the last takes the place of one that ends
 		r := &w.sub.reads[w.read]
-		if r.grown = true; r.stable && stable == was.LastStable {
+		if r.grown = true; r.stable && stable == was.LastStable && !w.sub.atEnd { // a watch vouches for High, too
 			continue
 		}
 		if w.sub.lacking -= bytes; w.sub.lacking <= 0 || r.stable && was.LastStable < was.High { // older bytes, too

@@ -13,8 +13,10 @@ import (
 // reader's.
 type readPlan struct {
 	reader    reader
-	subs      []*readSub // by core; made when first needed
+	subs      []*readSub   // by core; made when first needed
+	watches   *coreWatches // of its connection, or nil
 	state     planState
+	waits     bool // for a first byte at least, and has watches: they may stand in
 	maxBytes  int
 	minBytes  int           // with fewer its reader has not enough, unless a partition fails
 	followers bool          // may be read
@@ -52,7 +54,8 @@ const (
 
 // readSub is what one core reads for a plan.
 type readSub struct {
-	plan       *readPlan
+	plan       *readPlan // nil: it is a watch
+	watch      coreWatch
 	idle       *idleWatch // in place of a plan: nothing is read
 	home       int
 	core       int
@@ -67,6 +70,7 @@ type readSub struct {
 	notified   bool
 	pinBlocked bool // nothing was read, because readers hold too much
 	scarce     bool // with it readers hold so much that further answers are cut short
+	atEnd      bool // it is away from home, and all its partitions are watched at their ends
 	moved      bool // a partition is another core's
 	lent       bool // is with the other core
 }
@@ -118,8 +122,7 @@ func (b *readTable) start(c *Core, p *readPlan) {
 func (p *readPlan) want(c *Core, own *owner, r partitionRead) (core, read int32) {
 	s := p.subs[own.core]
 	if s == nil {
-		s = &readSub{plan: p, home: c.id, core: own.core}
-		p.subs[own.core] = s
+		s = c.reads.watches.take(c, p, own.core)
 	}
 	r.part = own.part
 	s.reads = append(s.reads, r)
@@ -132,7 +135,7 @@ func (b *readTable) gather(c *Core, p *readPlan) {
 	p.again = false
 	p.pending = 1 // this function's own, so that the answer waits for the last part
 	for i, s := range p.subs {
-		if s == nil || len(s.reads) == 0 {
+		if s == nil || len(s.reads) == 0 || b.watches.standsIn(c, s) {
 			continue
 		}
 		p.pending++
@@ -151,7 +154,11 @@ func (b *readTable) gather(c *Core, p *readPlan) {
 }
 
 // gathered counts a part that has been read.
-func (b *readTable) gathered(c *Core, s *readSub) { b.subDone(c, s.plan) }
+func (b *readTable) gathered(c *Core, s *readSub) {
+	p := s.plan
+	b.watches.keep(c, s)
+	b.subDone(c, p)
+}
 
 func (b *readTable) subDone(c *Core, p *readPlan) {
 	p.pending--
@@ -298,6 +305,10 @@ func (b *readTable) finish(c *Core, p *readPlan) {
 // freed takes a part home from its owner.
 func (b *readTable) freed(c *Core, s *readSub) {
 	p := s.plan
+	if p == nil {
+		b.watches.free(s)
+		return
+	}
 	s.lent = false
 	p.out--
 	switch {

@@ -133,6 +133,7 @@ func (l local) DeleteBefore(offset int64, then func(code protocol.Code)) {
 	last := c.shard.Staged() // what moved the start before may be on its way
 	if offset > l.p.Log.Marks().Start {
 		last = c.shard.SetStart(l.p.Log, offset)
+		c.reads.wake(c, l.p)
 	}
 	until := c.now.Mono.Add(c.cfg.Cluster.Session * stallSessions)
 	var everywhere func(c *Core)

@@ -95,7 +95,7 @@ func (c *Core) comingFree() (n int) {
 			continue
 		}
 		for i := q.head.Load(); i != q.tail.Load(); i++ {
-			if m := &q.slots[i%queueSlots]; m.kind == msgReadFree {
+			if m := &q.slots[i%queueSlots]; m.kind == msgReadFree && m.read.plan != nil {
 				p := m.read.plan
 				home[p]++
 				if _, fetch := p.reader.(*fetchTask); fetch && home[p] == p.out {
@@ -126,6 +126,7 @@ func (s *SimBroker) Left() string {
 			{"replies of transactions", c.txns.Owed()}, {"replies of share states", c.shares.Owed()},
 			{"share sessions", c.shares.sessions.Len()}, {"share fetches parked", c.shares.parked.Len()},
 			{"fetch tasks", c.fetches.made - free}, {"watches of idle partitions", c.fetches.idle.used},
+			{"partitions watched on other cores", c.reads.watches.watched},
 		} {
 			if left.n != 0 {
 				return fmt.Sprintf("core %d: %d %s", c.id, left.n, left.what)

@@ -47,6 +47,7 @@ type Conn struct {
 
 	// What handlers remember of a connection.
 	Failures  uint64 // those that the last Fetch was told of
+	Watches   any    // what its fetches have left with other cores
 	ToldReset bool   // it has set offsets from outside a group, and the log says so
 	View      any    // its rights, as engine/authz keeps them
 	Left      any    // Set.Released has it when the connection is over

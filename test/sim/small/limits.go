@@ -18,6 +18,7 @@ var limits = map[string]string{
 	"engine/peer/link.go":                 "copyBelow=128 largeFrom=4<<10",
 	"engine/produce_task.go":              "taskKeep=64",
 	"engine/read_partition.go":            "coldMax=2 pinnedPiece=512 smallAnswer=2<<10",
+	"engine/read_watch.go":                "mostWatched=16 spareSubs=1 matchTries=1",
 	"engine/redirect.go":                  "firstsMax=2",
 	"engine/replica/lead.go":              "pieceMax=8<<10 windows=[2]int{256<<10,32<<10}",
 	"engine/request/commit.go":            "spareCommits=1",
