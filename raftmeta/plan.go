@@ -146,7 +146,32 @@ func Assign(m *Image, n, rf int) ([][]protocol.NodeID, Item) {
 			parts[p][i] = b.ID
 		}
 	}
+	stagger(parts, active)
 	return parts, Item{}
+}
+
+// stagger reorders partitions so that a broker leads on all its cores. Partitions go round a broker's cores
+// (segment.CoreOf) as they go round the brokers: of three brokers with 15 cores each would lead on five. So each
+// stretch after which both rounds repeat is rotated by one more than the next.
+func stagger(parts [][]protocol.NodeID, brokers []*Broker) {
+	common, period := 1, len(parts)
+	for _, b := range brokers { // where they differ, for the one that would fare worst
+		cores := max(int(b.Journals), 1)
+		if d := gcd(cores, len(brokers)); d > common {
+			common, period = d, cores/d*len(brokers)
+		}
+	}
+	for ; len(parts) > period; parts = parts[period:] {
+		by := (len(parts) - 1) / period % common
+		copy(parts, slices.Concat(parts[by:period], parts[:by]))
+	}
+}
+
+func gcd(a, b int) int {
+	for b != 0 {
+		a, b = b, a%b
+	}
+	return a
 }
 
 // place chooses rf of the brokers for the partition of a number.
