@@ -68,6 +68,7 @@ func (c *Core) shareFetch(rq *request.Request, req *kmsg.ShareFetchRequest) {
 			forget = append(forget, protocol.TopicPartition{Topic: f.TopicID, Partition: n})
 		}
 	}
+	c.shares.sessions.Elsewhere = int(c.seen.shareSessions) - c.shares.counted
 	session, code := c.shares.sessions.Open(k, req.ShareSessionEpoch, add, forget, len(acks) > 0)
 	if code == protocol.None && c.shares.sessions.TooLarge(session) {
 		c.endShareSession(session)

@@ -149,6 +149,7 @@ func (c *Core) Step(in *Input, out *Output) {
 	c.net.Flush(c.writers())
 	c.transforms.start(c)
 	c.noteShort()
+	c.shares.countSessions(c)
 	next := c.wakes()
 	if full := c.wakeOthers(&c.ops); full {
 		next = c.now.Mono

@@ -25,6 +25,7 @@ type outer struct {
 // what the turn has changed.
 type shared struct {
 	conns, moving, short atomic.Int64
+	shareSessions        atomic.Int64
 	throttled            [2]atomic.Int64
 	quotas               quota.Ledger
 }
@@ -35,6 +36,8 @@ type counts struct {
 	moving    int64    // partitions on their way from one core to another
 	short     int64    // cores whose memory is short
 	throttled [2]int64 // streams of replicas, by replica.Side
+
+	shareSessions int64
 }
 
 // Gather fills what came by memory: first how far the peers' messages go, then the events, so that no
@@ -54,7 +57,7 @@ func (c *Core) Gather(in *Input) {
 	c.next = c.next[:0]
 	in.Events = c.inbox.drain(in.Events)
 	in.counts = counts{c.shared.conns.Load(), c.shared.moving.Load(), c.shared.short.Load(),
-		[2]int64{c.shared.throttled[0].Load(), c.shared.throttled[1].Load()}}
+		[2]int64{c.shared.throttled[0].Load(), c.shared.throttled[1].Load()}, c.shared.shareSessions.Load()}
 	c.net.Quotas().Gather(&c.shared.quotas)
 	in.level = c.cfg.LogLevel.Level()
 	in.image = c.meta.Image()
@@ -68,6 +71,7 @@ func (c *Core) Perform(out *Output) {
 		c.shared.short.Add(ch.short)
 		c.shared.throttled[0].Add(ch.throttled[0])
 		c.shared.throttled[1].Add(ch.throttled[1])
+		c.shared.shareSessions.Add(ch.shareSessions)
 	}
 	c.net.Quotas().Settle(&c.shared.quotas)
 	c.pool.GiveBack()

@@ -129,3 +129,20 @@ func TestAcknowledgementsAreNotWriters(t *testing.T) {
 		m.wants("false", written())
 	})
 }
+
+// The limit of sessions is the broker's, wherever their connections are.
+func TestShareSessionsOfAllCores(t *testing.T) {
+	r := newRig(t, 2)
+	topic := r.create("t", 1)
+	r.beginShares(topic, 1)
+	var last *shareClient
+	for i := range r.cores[0].setting("group.share.max.share.sessions") {
+		last = newShareClient(r, 0, fmt.Sprint(i), topic)
+		last.wants("", last.fetch())
+	}
+	late := newShareClient(r, 1, "late", topic)
+	late.wants(protocol.ShareSessionLimitReached.String(), late.fetch())
+	last.epoch, late.epoch = -1, 0
+	last.wants("", last.fetch())
+	late.wants("", late.fetch())
+}

@@ -20,6 +20,7 @@ type shareTable struct {
 	coordinator
 	rules    *state.Coordinator
 	sessions share.Sessions
+	counted  int                    // of them in shared.shareSessions
 	parked   heap.Heap[*shareFetch] // until their deadlines
 	counts   share.Counts           // of partitions that are gone
 	tidying  bool
@@ -41,9 +42,15 @@ func (s *shareTable) init(c *Core) {
 	})
 	s.topic, s.Runtime = admin.SharesTopic, c.runtimeOf(admin.SharesTopic, s.rules)
 	s.sessions = share.Sessions{
-		Max:  max(1, int(c.setting("group.share.max.share.sessions"))/c.cfg.Cores),
+		Max:  int(c.setting("group.share.max.share.sessions")),
 		Core: uint64(c.id), Cores: uint64(c.cfg.Cores),
 	}
+}
+
+// countSessions tells the other cores of those that have begun and ended in this turn.
+func (s *shareTable) countSessions(c *Core) {
+	c.changed.shareSessions += int64(s.sessions.Len() - s.counted)
+	s.counted = s.sessions.Len()
 }
 
 // install is that of any coordinator, and sees to the length of the logs.

@@ -18,7 +18,8 @@ const (
 // Sessions are those of one core: what each member of a share group fetches. A session lives as long as
 // its connection.
 type Sessions struct {
-	Max         int    // group.share.max.share.sessions, this core's share
+	Max         int    // group.share.max.share.sessions, of all cores
+	Elsewhere   int    // so many the other cores have
 	Core, Cores uint64 // so that ids are different on all of them
 	last        uint64
 	touched     int // by all
@@ -73,7 +74,7 @@ func (s *Sessions) Open(k SessionKey, epoch int32, add, forget []protocol.TopicP
 		if acks {
 			return nil, protocol.InvalidRequest
 		}
-		if old == nil && len(s.all) >= s.Max {
+		if old == nil && len(s.all)+s.Elsewhere >= s.Max {
 			return nil, protocol.ShareSessionLimitReached
 		}
 		if s.all == nil {
