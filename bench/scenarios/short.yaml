@@ -62,6 +62,8 @@ loads:
   - {name: sparse, mode: e2e, client: franz, assign: direct, topic: sparse, create: true, partitions: 3000, rate: 200,
      warmup: 5s, duration: 10s}
   - {name: sparse-full, mode: e2e, topic: sparse, create: true, partitions: 3000, rate: 200, warmup: 5s, duration: 10s}
+  # With MILLRACE_ARGS='--cores 16': one that reads from all cores, of which one has news at a time.
+  - {name: trickle, mode: e2e, topic: trickle, create: true, partitions: 64, rate: 1000, warmup: 5s, duration: 10s}
   # Consumers that wait for large answers.
   - {name: min-bytes, mode: e2e, topic: waited, create: true, partitions: 128, connections: 4, rate: 4000, groups: 4,
      fetch-min-bytes: 256KiB, warmup: 5s, duration: 10s}
@@ -107,6 +109,7 @@ loads:
     warmup: 500ms
   - {name: old-wide, mode: consume, topic: scattered, consumers: 4, from: start, again: true, warmup: 500ms,
      fetch-bytes: 50MiB, partition-bytes: 1MiB}
+  - {name: old-one, mode: consume, topic: lone, from: start, again: true, warmup: 500ms}
   - {name: old-again, mode: consume, topic: again, consumers: 4, from: start, again: true, warmup: 7s}
   - {name: paced, mode: produce, topic: short, create: true, delete: true, connections: 4, in-flight: 64, batch: 64,
      rate: 128000}
