@@ -77,7 +77,7 @@ func (b *fetchTable) take(c *Core) *fetchTask {
 func (t *fetchTask) free(c *Core) {
 	clear(t.items)
 	if cap(t.items) > taskKeep {
-		t.items, t.cuts, t.pieces = nil, nil, nil
+		t.items, t.order, t.cuts, t.pieces = nil, nil, nil, nil
 		for _, s := range t.subs {
 			if s != nil {
 				s.reads, s.extents = nil, nil

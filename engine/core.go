@@ -265,6 +265,8 @@ func (c *Core) take(m message, from int) {
 		c.produced(m.produce)
 	case msgRead:
 		c.reads.serve(c, m.read)
+	case msgReadDeferred:
+		c.reads.serveDeferred(c, m.read)
 	case msgReadDone:
 		c.reads.gathered(c, m.read)
 	case msgReadPark:

@@ -57,11 +57,6 @@ func (t *fetchTask) answer(c *Core) {
 	c.net.RespondPieces(cn, t.to, b, pieces)
 }
 
-// fits says whether what was read goes into an answer that has total bytes of records: the first goes whole (KIP-74).
-func (t *fetchTask) fits(r *partitionRead, total int) bool {
-	return r.bytes > 0 && (total == 0 || total+r.bytes <= t.maxBytes && r.bytes <= r.max)
-}
-
 // recordBytes is how many the answer would have.
 func (t *fetchTask) recordBytes() (total int) {
 	for i := range t.items {

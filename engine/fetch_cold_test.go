@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -148,5 +149,54 @@ func TestColdFetchOfOneWhoIsGone(t *testing.T) {
 		if got, _ := sizes(t, r.ask(fd, coldFetch(parts, 3, 50<<20, 1<<20)), 3); len(got) != int(parts) {
 			t.Errorf("%d partitions answered afterwards", len(got))
 		}
+	}
+}
+
+// The cores together read for one answer, and for the partitions that come first in the request.
+func TestColdFetchReadsWhatItAnswers(t *testing.T) {
+	r, fd, parts := coldRig(t, 4)
+	reads := func() (n uint64) {
+		for _, c := range r.cores {
+			n += c.stats.ColdReads
+		}
+		return n
+	}
+	for first := range parts {
+		f, before := coldFetch(parts, int64(first%4), 2<<20, 1<<20), reads()
+		asked := f.Topics[0].Partitions
+		f.Topics[0].Partitions = slices.Concat(asked[first:], asked[:first])
+		all, sum := sizes(t, r.ask(fd, f), int64(first%4))
+		if all[0] < coldBatch || all[1] < coldBatch || sum != all[0]+all[1] {
+			t.Errorf("from partition %d on: %v", first, all)
+		}
+		if n := reads() - before; n < 2 || n > 3 {
+			t.Errorf("from partition %d on: %d reads for two batches", first, n)
+		}
+	}
+	f, before := coldFetch(parts, 5, 100, 1<<20), reads()
+	f.Topics[0].Partitions[0].FetchOffset = produced(t, r.ask(fd, produceRequest("t", 0, records(9, "hot")))).BaseOffset
+	got := r.ask(fd, f).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+	if n := reads() - before; len(got.RecordBatches) < 100 || n > 0 {
+		t.Errorf("%d reads for an answer that %d bytes from memory fill", n, len(got.RecordBatches))
+	}
+	if all, sum := sizes(t, r.ask(fd, coldFetch(parts, 5, 0, 1<<20)), 5); sum < coldBatch || sum != all[0] {
+		t.Errorf("with a limit of 0: %v", all)
+	}
+}
+
+// What is read ahead for one of many partitions would be gone before its next turn.
+func TestColdFetchOfManyReadsNotAhead(t *testing.T) {
+	const parts, each = 80, 64 << 10
+	r := newRig(t, 1)
+	r.create("t", parts)
+	fd := r.connect(0)
+	for i := range 16 * parts {
+		v := records(1, strings.Repeat(fmt.Sprint(i/parts, " ", i%parts, " "), each)[:each])
+		r.ask(fd, produceRequest("t", int32(i%parts), v))
+	}
+	r.now.Mono += 1_000_000_000
+	_, sum := sizes(t, r.ask(fd, coldFetch(parts, 0, 5*each/2, 1<<20)), 0)
+	if read := int(r.cores[0].shard.Stats().ColdBytes); sum < each || read < sum || read > 4*each {
+		t.Errorf("%d bytes were read for an answer of %d", read, sum)
 	}
 }

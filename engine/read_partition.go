@@ -54,7 +54,7 @@ func (b *readTable) allowance(c *Core, want int) (most int, first bool) {
 func (b *readTable) serve(c *Core, s *readSub) {
 	b.letGo(c, s)
 	left, first := b.allowance(c, s.maxBytes)
-	s.notified, s.pinBlocked, s.moved, s.lacking = false, !first, false, 0
+	s.notified, s.pinBlocked, s.moved, s.lacking, s.deferred = false, !first, false, 0, 0
 	for i := range s.reads {
 		r := &s.reads[i]
 		if r.atEnd && r.watch != nil && !r.grown && len(s.reads) >= wideFrom {
@@ -64,10 +64,10 @@ func (b *readTable) serve(c *Core, s *readSub) {
 		most := min(left, r.max)
 		b.readOne(c, s, i, most, first)
 		if r.cold {
-			left -= min(most, r.part.Log.Yields(r.offset)*9/8) // what it will bring, by estimate
+			left -= r.yields(most)
 		}
 		left = max(left-r.bytes, 0)
-		first = first && r.bytes == 0 && s.cold == 0
+		first = first && r.bytes == 0 && s.cold+s.deferred == 0
 	}
 	if s.cold == 0 {
 		c.deliverFetched(s)
@@ -79,6 +79,7 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 	r := &s.reads[i]
 	r.code, r.bytes, r.high, r.lso, r.start, r.nearest = protocol.None, 0, -1, -1, -1, -1
 	r.from, r.to, r.cold, r.atEnd, r.aborted = len(s.extents), len(s.extents), false, false, [2]int{}
+	r.deferred = deferredRead{}
 	part := c.toRead(s, r)
 	if part == nil {
 		return
@@ -120,25 +121,35 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 			b.watch(s, i, part)
 		}
 	case segment.Cold:
-		if s.cold >= coldMax {
-			return
-		}
-		var id uint32
-		if first {
-			id = c.shard.Read(part.Log, r.offset, limit, max(most, 1), r.stable)
-		} else {
-			id = c.shard.ReadWithin(part.Log, r.offset, limit, most, r.stable)
-		}
-		c.results[id] = waiter{part: part, sub: s, read: i}
-		r.cold, r.first = true, first
-		s.cold++
-		c.stats.ColdReads++
+		b.beginCold(c, s, i, limit, most, first)
 	case segment.Below, segment.Above:
 		b.refuseOffset(c, s, i, part, where)
 	case segment.AtEnd:
 		b.watch(s, i, part)
 	}
 }
+
+// beginCold has storage read a partition below an offset, or defers that.
+func (b *readTable) beginCold(c *Core, s *readSub, i int, limit int64, most int, first bool) {
+	if s.cold+s.deferred >= coldMax {
+		return
+	}
+	r := &s.reads[i]
+	r.cold, r.first = true, first
+	if s.defers {
+		r.deferred = deferredRead{yields: max(r.yields(most), 1), most: most}
+		s.deferred++
+		return
+	}
+	others := segment.Among{Logs: s.plan.behind, Follows: !first}
+	id := c.shard.ReadAmong(r.part.Log, r.offset, limit, max(most, 1), r.stable, others)
+	c.results[id] = waiter{part: r.part, sub: s, read: i}
+	s.cold++
+	c.stats.ColdReads++
+}
+
+// yields is what a read from the disk will bring, by estimate.
+func (r *partitionRead) yields(most int) int { return min(most, r.part.Log.Yields(r.offset)*9/8) }
 
 // toRead is the partition of a read, whose marks it notes; or nil, and it notes why.
 func (c *Core) toRead(s *readSub, r *partitionRead) *partition {
@@ -176,7 +187,7 @@ func (c *Core) deliverFetched(s *readSub) {
 	s.bytes, s.scarce, s.atEnd = 0, c.reads.pinned >= c.pinScarce(), s.home != c.id
 	for i := range s.reads {
 		r := &s.reads[i]
-		s.bytes, s.atEnd = s.bytes+r.bytes, s.atEnd && r.atEnd && r.watch != nil
+		s.bytes, s.atEnd = s.bytes+r.bytes, s.atEnd && r.atEnd && r.watch != nil && !r.grown
 	}
 	c.deliver(s.home, message{kind: msgReadDone, read: s})
 }

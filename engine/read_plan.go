@@ -14,6 +14,9 @@ import (
 type readPlan struct {
 	reader    reader
 	subs      []*readSub   // by core; made when first needed
+	order     []readRef    // in which their reads were named
+	asked     int          // bytes, by the limits of those
+	behind    int          // see allot
 	watches   *coreWatches // of its connection, or nil
 	state     planState
 	waits     bool // for a first byte at least, and has watches: they may stand in
@@ -27,6 +30,7 @@ type readPlan struct {
 	pending   int           // parts being read
 	out       int           // remote parts that must come back before the plan is free
 	late      bool          // the deadline passed while reading
+	deferred  bool          // some reads are
 	again     bool          // a partition moved on since it was read
 	widened   bool          // the reader has more partitions than it has named
 	recalled  bool          // the parts must come back, to be sent elsewhere
@@ -63,7 +67,10 @@ type readSub struct {
 	extents    []segment.Extent
 	aborted    []segment.Abort
 	maxBytes   int
-	cold       int // reads under way, and those beyond the end that wait for the controller
+	cold       int  // reads under way, and those beyond the end that wait for the controller
+	defers     bool // reads from the disk are not begun
+	deferred   int  // so many were not
+	allotted   bool // some of those are to be
 	bytes      int
 	watchAll   bool // partitions with too little are waited for, too
 	lacking    int  // bytes that may come before the plan is notified
@@ -96,6 +103,7 @@ type partitionRead struct {
 	atEnd    bool   // see partition.endsAt
 	grown    bool   // while it was watched
 	bytes    int
+	deferred deferredRead
 	watch    *partition // parked here
 	slot     int        // index in its watchers
 }
@@ -113,7 +121,7 @@ func (b *readTable) start(c *Core, p *readPlan) {
 			s.reads = s.reads[:0]
 		}
 	}
-	p.widened = false
+	p.widened, p.order, p.asked = false, p.order[:0], 0
 	p.reader.ask(c)
 	b.gather(c, p)
 }
@@ -126,20 +134,22 @@ func (p *readPlan) want(c *Core, own *owner, r partitionRead) (core, read int32)
 	}
 	r.part = own.part
 	s.reads = append(s.reads, r)
-	return int32(own.core), int32(len(s.reads) - 1)
+	core, read = int32(own.core), int32(len(s.reads)-1)
+	p.order, p.asked = append(p.order, readRef{core, read}), p.asked+r.max
+	return core, read
 }
 
 // gather has every part read.
 func (b *readTable) gather(c *Core, p *readPlan) {
 	p.state = planReading
-	p.again = false
+	p.again, p.deferred, p.behind = false, false, 0
 	p.pending = 1 // this function's own, so that the answer waits for the last part
 	for i, s := range p.subs {
 		if s == nil || len(s.reads) == 0 || b.watches.standsIn(c, s) {
 			continue
 		}
 		p.pending++
-		s.maxBytes, s.watchAll = p.maxBytes, p.minBytes > 1
+		s.maxBytes, s.watchAll, s.defers = p.maxBytes, p.minBytes > 1, p.oversubscribed()
 		if i == c.id {
 			b.serve(c, s)
 			continue
@@ -156,6 +166,7 @@ func (b *readTable) gather(c *Core, p *readPlan) {
 // gathered counts a part that has been read.
 func (b *readTable) gathered(c *Core, s *readSub) {
 	p := s.plan
+	p.deferred = p.deferred || s.deferred > 0
 	b.watches.keep(c, s)
 	b.subDone(c, p)
 }
@@ -171,6 +182,10 @@ func (b *readTable) subDone(c *Core, p *readPlan) {
 	}
 	if p.moved() {
 		b.replan(c, p)
+		return
+	}
+	if p.deferred {
+		b.gatherDeferred(c, p)
 		return
 	}
 	if p.reader.enough(c) {

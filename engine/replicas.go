@@ -150,8 +150,8 @@ func (s services) Cut(r *replica.Replica, from int64) {
 }
 
 // Read is part of replica.Core.
-func (s services) Read(r *replica.Replica, from, limit int64, most int, then func(segment.Result)) {
-	id := s.c.shard.Read(r.Log, from, limit, most, false)
+func (s services) Read(r *replica.Replica, from, limit int64, most, among int, then func(segment.Result)) {
+	id := s.c.shard.ReadAmong(r.Log, from, limit, most, false, segment.Among{Logs: among})
 	s.c.results[id] = waiter{part: s.c.topics.partitionOf(r.Log), fn: func(_ *Core, got segment.Result) { then(got) }}
 }
 

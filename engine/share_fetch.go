@@ -20,6 +20,7 @@ type shareFetch struct {
 	turn    []*share.Fetched // nil: was denied
 	at      int              // in turn
 	refused int              // of turn
+	active  int              // of turn were not idle at first
 	rows    shareRows
 	acks    int // partitions whose acknowledgements are not stored yet
 
@@ -97,6 +98,11 @@ func (t *shareFetch) begin(c *Core, acks []shareAcks) {
 	if t.req.MinBytes > 1 {
 		t.least = min(int(t.req.MinBytes), t.bytes)
 	}
+	for _, p := range t.turn {
+		if !p.Idle {
+			t.active++
+		}
+	}
 	t.session.Waiting = t
 	t.pass(c)
 }
@@ -113,7 +119,7 @@ func (t *shareFetch) pass(c *Core) {
 		tp := fetched.TP
 		fetched.Idle = true // now: word that it is no more may overtake the result
 		r := &shareRead{
-			session: t.session.ID, group: t.session.Group, member: t.session.Member,
+			session: t.session.ID, group: t.session.Group, member: t.session.Member, among: t.active,
 			most: t.records, each: int(t.req.BatchSize), exact: t.req.ShareAcquireMode == 1, bytes: t.bytes,
 			wait: shareWait{t.session, fetched, c.id}, lacking: t.least, lingers: t.acks > 0 || t.holds,
 		}

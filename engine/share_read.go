@@ -14,6 +14,7 @@ type shareRead struct {
 	most, each    int // records; in one range of the answer
 	exact         bool
 	bytes         int
+	among         int       // see shareFetch.active
 	lingers       bool      // the answer waits for acknowledgements, or has other records
 	lacking       int       // above 0: nothing is acquired, only so many bytes are looked for
 	wait          shareWait // told when there may be more, if there is nothing
@@ -134,7 +135,7 @@ func (s *sharePart) bytesFrom(c *Core, from, limit int64, bound int) int {
 // readCold has storage read. Other members wait meanwhile: they would get the same.
 func (s *sharePart) readCold(c *Core, r *shareRead, from, limit int64, most int, then func(c *Core)) {
 	s.reading = true
-	id := c.shard.Read(s.part.Log, from, limit, max(most, 1), s.set.committed)
+	id := c.shard.ReadAmong(s.part.Log, from, limit, max(most, 1), s.set.committed, segment.Among{Logs: r.among})
 	c.stats.ColdReads++
 	c.results[id] = waiter{part: s.part, fn: func(c *Core, got segment.Result) {
 		s.reading = false

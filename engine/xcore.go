@@ -25,21 +25,22 @@ type message struct {
 type messageKind uint8
 
 const (
-	msgCall       messageKind = iota // run call on the receiver
-	msgConn                          // a new connection
-	msgProduce                       // append the parts of produce that are the receiver's
-	msgProduced                      // they are durable
-	msgRead                          // read the partitions of read
-	msgReadDone                      // here they are
-	msgReadPark                      // the task waits for that number of bytes: give the memory back
-	msgReadEnd                       // the answer is out: give the memory back
-	msgReadFree                      // read may be used again
-	msgReadNotify                    // a watched partition moved on
-	msgReadRecall                    // as msgReadEnd, and the plan waits for it
-	msgWatch                         // the partitions of read are idle
-	msgMovedOn                       // the one of that number is no more
-	msgUnwatch                       // nor are the others
-	msgUnwatched                     // read may be used again
+	msgCall         messageKind = iota // run call on the receiver
+	msgConn                            // a new connection
+	msgProduce                         // append the parts of produce that are the receiver's
+	msgProduced                        // they are durable
+	msgRead                            // read the partitions of read
+	msgReadDeferred                    // and now those from the disk that were allotted
+	msgReadDone                        // here they are
+	msgReadPark                        // the task waits for that number of bytes: give the memory back
+	msgReadEnd                         // the answer is out: give the memory back
+	msgReadFree                        // read may be used again
+	msgReadNotify                      // a watched partition moved on
+	msgReadRecall                      // as msgReadEnd, and the plan waits for it
+	msgWatch                           // the partitions of read are idle
+	msgMovedOn                         // the one of that number is no more
+	msgUnwatch                         // nor are the others
+	msgUnwatched                       // read may be used again
 )
 
 // spscQueue is a ring from one core to another: one writer, one reader, no lock.

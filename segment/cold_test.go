@@ -95,11 +95,8 @@ func TestColdReads(t *testing.T) {
 						q.limit = q.from + 1 + c.rng.Int64N(m.High-q.from)
 					}
 					if _, where := c.log.Locate(q.from, q.limit, 1, false, nil); where == Cold {
-						read := s.Read
-						if q.within {
-							read = s.ReadWithin
-						}
-						open[read(c.log, q.from, q.limit, q.most, false)] = q
+						others := Among{Logs: 1000 * (n % 2), Follows: q.within}
+						open[s.ReadAmong(c.log, q.from, q.limit, q.most, false, others)] = q
 						cold++
 					}
 				}

@@ -248,11 +248,16 @@ func (s *Shard) Read(l *Log, from, limit int64, max int, committed bool) (id uin
 	return s.rd.read(l, from, limit, max, committed).id
 }
 
-// ReadWithin is Read for a log that follows others in an answer: it brings nothing if the first batch is larger
-// than max.
-func (s *Shard) ReadWithin(l *Log, from, limit int64, max int, committed bool) (id uint32) {
+// Among says what else the reader of a log reads.
+type Among struct {
+	Logs    int  // that it is behind on and takes in turn, on any shard: among many, nothing is read ahead
+	Follows bool // others come first in its answer: the read brings nothing if the first batch is larger than max
+}
+
+// ReadAmong is Read for one of several logs.
+func (s *Shard) ReadAmong(l *Log, from, limit int64, max int, committed bool, others Among) (id uint32) {
 	r := s.rd.read(l, from, limit, max, committed)
-	r.within = true
+	r.within, r.crowded = others.Follows, s.rd.cache.Crowded(others.Logs)
 	return r.id
 }
 

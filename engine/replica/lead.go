@@ -230,7 +230,8 @@ func (f *feed) push() (more bool) {
 	case segment.Cold:
 		f.reading, s.again = true, true
 		k.reads++
-		s.core.Read(f.of, f.next, end, most, func(r segment.Result) { f.read(r, end) })
+		among := k.reads + k.lanes[catchingUp].Len()
+		s.core.Read(f.of, f.next, end, most, among, func(r segment.Result) { f.read(r, end) })
 	default:
 		f.send(s.extents, end)
 		return f.next < end

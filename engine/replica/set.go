@@ -24,8 +24,8 @@ type Core interface {
 	Publish(r *Replica, high int64)
 	// Cut says that the records from an offset on were never committed, and go.
 	Cut(r *Replica, from int64)
-	// Read reads what is not in memory; then runs in a later turn.
-	Read(r *Replica, from, limit int64, most int, then func(segment.Result))
+	// Read reads what is not in memory, of one among so many that are behind; then runs in a later turn.
+	Read(r *Replica, from, limit int64, most, among int, then func(segment.Result))
 	Propose(cmd raftmeta.Command, then func(o raftmeta.Outcome, err error))
 	// Throttled adds to the broker's streams that share a throttle, and says how many those are.
 	Throttled(side Side, more int64) int64
