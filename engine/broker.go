@@ -165,7 +165,7 @@ func (b *Broker) openStorage() error {
 		b.pools = append(b.pools, arena.New(b.cfg.MemoryBytes/int64(b.cfg.Cores)))
 	}
 	n := b.journals()
-	b.cfg.Journals = n
+	b.cfg.Journals, b.cfg.JournalFile = n, b.cfg.journalFile(n)
 	directory, err := b.identity()
 	if err != nil {
 		return err
@@ -186,27 +186,6 @@ func (b *Broker) openStorage() error {
 	known := func(id protocol.TopicID) bool { return b.quorum.Image().TopicByID(id) != nil }
 	return coord.ForgetDeleted(b.cfg.FS, b.cfg.DataDir, known, b.cfg.Log)
 }
-
-// journals is how many cores own partitions and a journal: all, or as many as the disk can
-// serve. The others have connections only; shares of their requests travel.
-func (b *Broker) journals() int {
-	cores := b.cfg.Cores
-	if n := b.cfg.Journals; n > 0 || cores == 1 {
-		return min(max(n, 1), cores)
-	}
-	commits := segment.ProbeCommits(b.cfg.FS, b.cfg.DataDir, b.cfg.JournalDir, cores)
-	n := min(max(int(commits/journalCommits), 1), cores)
-	if commits == 0 || n == cores {
-		return cores
-	}
-	b.cfg.Log.Info("the disk is the limit: fewer journals than cores", "journals", n,
-		"cores", cores, "commits_per_second", int(commits))
-	return n
-}
-
-// journalCommits is how many commits in a second a journal of its own must be worth: one
-// gathers while the last is written, so more journals only divide what the disk can do.
-const journalCommits = 500
 
 func (b *Broker) report(rep segment.Report) {
 	log := b.cfg.Log

@@ -64,7 +64,8 @@ type Config struct {
 	CacheBytes      int64  // cache.bytes: written chunks kept for readers, all cores
 	JournalFile     int64  // bytes of one journal file
 	JournalDir      string // journal.dir: of the journal files; "": in DataDir
-	JournalMaxBytes int64  // journal.max.bytes: all cores together
+	JournalMaxBytes int64  // all cores together, but segment.JournalFiles for each
+	JournalRoom     int64  // journal.max.bytes: journals are fewer and their files smaller to stay within it; 0: any
 	ThroughMin      int    // write.through.min.bytes: as in segment.Options
 	ColdRate        int64  // cold.read.bytes.per.second: as in segment.Options
 	OpenFiles       int    // segment files of all cores that may be open; 0: storage's default

@@ -35,6 +35,9 @@ const (
 	minJournalFile = 128 << 10
 )
 
+// JournalFiles a journal may have whatever Options.JournalMax says.
+const JournalFiles = 3
+
 func (o *Options) defaults() {
 	if o.JournalFile == 0 {
 		o.JournalFile = defaultJournalFile
@@ -60,7 +63,7 @@ func (o *Options) defaults() {
 	o.ColdRate = cmp.Or(o.ColdRate, readcache.DefaultRate)
 	o.ThroughMin = max(cmp.Or(o.ThroughMin, defaultThroughMin), journal.ThroughLeast)
 	o.JournalFile = max(floor(o.JournalFile), minJournalFile)
-	o.JournalMax = max(floor(o.JournalMax), 3*o.JournalFile)
+	o.JournalMax = max(floor(o.JournalMax), JournalFiles*o.JournalFile)
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}

@@ -145,9 +145,12 @@ func (s settings) journals(c *engine.Config) error {
 	if dir == "" {
 		dir = c.DataDir
 	}
-	c.JournalMaxBytes = journalMost(dir, c.JournalMaxBytes, least)
-	if err := number(s, setJournal, &c.JournalMaxBytes, least, math.MaxInt64); err != nil {
+	c.JournalRoom = journalRoom(dir, least)
+	if err := number(s, setJournal, &c.JournalRoom, least, math.MaxInt64); err != nil {
 		return err
+	}
+	if _, given := s[setJournal]; given || c.JournalRoom < c.JournalMaxBytes {
+		c.JournalMaxBytes = c.JournalRoom
 	}
 	if err := number(s, setThrough, &c.ThroughMin, journal.ThroughLeast, math.MaxInt32); err != nil {
 		return err

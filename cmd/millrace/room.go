@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -96,13 +97,13 @@ func existing(dir string) string {
 	}
 }
 
-// journalMost is how much journals take by default on the disk of a directory.
-func journalMost(dir string, usual, least int64) int64 {
+// journalRoom is how much journals may take by default on the disk of a directory.
+func journalRoom(dir string, least int64) int64 {
 	var st unix.Statfs_t
 	if unix.Statfs(existing(dir), &st) != nil {
-		return usual
+		return math.MaxInt64
 	}
-	return max(min(usual, int64(st.Blocks)*st.Bsize/diskShare), least)
+	return max(int64(st.Blocks)*st.Bsize/diskShare, least)
 }
 
 // fit shares out what this process may have, once its limits are raised.

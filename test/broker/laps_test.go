@@ -3,7 +3,9 @@ package broker
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -51,6 +53,38 @@ func TestKillBetweenLaps(t *testing.T) {
 		sendLarge()
 	}
 	killAndRead(ctx, t, p, args, "laps", sent, func(size int) bool { return size >= small })
+}
+
+// However many cores there are, their journals keep to journal.max.bytes; a batch may still be larger than their files.
+func TestJournalsOfManyCoresKeepTheirBound(t *testing.T) {
+	const partitions, size, huge, bound = 16, 100_000, 20 << 20, 64 << 20
+	args := []string{"--cores", "8", "--set", fmt.Sprint("journal.max.bytes=", bound), "--set", "memory.bytes=2147483648",
+		"--set", fmt.Sprint("message.max.bytes=", 2*huge), "--set", fmt.Sprint("write.through.min.bytes=", 2*huge)}
+	p := Start(t, "", args...)
+	c := client(t, p, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.ProducerBatchMaxBytes(2*huge))
+	createTopic(t, c, "many", partitions, nil)
+	sent, ctx := 0, within(t, 3*time.Minute)
+	next := func(size int) *kgo.Record {
+		partition, offset := int32(sent%partitions), int64(sent/partitions)
+		sent++
+		return &kgo.Record{Topic: "many", Partition: partition, Value: noise(partition, offset, size)}
+	}
+	for sent*size < 2*bound {
+		must(t, c.ProduceSync(ctx, next(size), next(size), next(size), next(size)).FirstErr())
+	}
+	files, _ := filepath.Glob(filepath.Join(p.Dir, "journal", "*"))
+	total := int64(0)
+	for _, name := range files {
+		if info, err := os.Stat(name); err == nil && info.Name() != "reserve" {
+			total += info.Size()
+		}
+	}
+	if total == 0 || total > bound {
+		t.Errorf("the journals have %d bytes in %d files", total, len(files))
+	}
+	must(t, c.ProduceSync(ctx, next(huge)).FirstErr())
+	killAndRead(ctx, t, p, args, "many", sent, func(n int) bool { return n >= size })
 }
 
 // killAndRead kills a broker, starts it again and reads so many records of a topic: each is noise, of a size that fits.
