@@ -65,7 +65,7 @@ func (b *brokers) partitionLoads() []*record.Load {
 		b.deepBacklog("32"), b.deepBacklog("300"), b.smallBatches(),
 		b.followed("sparse", "200 messages/s over 3 000 partitions, fetched in a session"),
 		b.followed("sparse-full", "200 messages/s over 3 000 partitions, fetched without a session"),
-		b.followed("trickle", "1 000 messages/s over 64 partitions, one consumer"),
+		b.followed("all-cores", "1 000 messages/s over 64 partitions, one consumer"),
 		b.followed("min-bytes", "4 000 messages/s over 128 partitions, four consumers that wait for 256 KiB"),
 		b.followed("share-sparse", "200 messages/s over 200 partitions, a share group of one"),
 		b.followed("share-members", "1 000 messages/s in one partition, a share group of 100"),

@@ -63,7 +63,7 @@ loads:
      warmup: 5s, duration: 10s}
   - {name: sparse-full, mode: e2e, topic: sparse, create: true, partitions: 3000, rate: 200, warmup: 5s, duration: 10s}
   # With MILLRACE_ARGS='--cores 16': one that reads from all cores, of which one has news at a time.
-  - {name: trickle, mode: e2e, topic: trickle, create: true, partitions: 64, rate: 1000, warmup: 5s, duration: 10s}
+  - {name: all-cores, mode: e2e, topic: spanned, create: true, partitions: 64, rate: 1000, warmup: 5s, duration: 10s}
   # Consumers that wait for large answers.
   - {name: min-bytes, mode: e2e, topic: waited, create: true, partitions: 128, connections: 4, rate: 4000, groups: 4,
      fetch-min-bytes: 256KiB, warmup: 5s, duration: 10s}
