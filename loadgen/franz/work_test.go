@@ -31,7 +31,9 @@ func TestWorkOfABroker(t *testing.T) {
 			}
 			whole(t, r)
 			did := r.Broker.Work
-			for name, most := range map[string]int64{result.SystemCalls: 10 * r.Requests, result.Wakes: 2 * r.Requests,
+			// How many I/Os a request takes is up to the disk: a quick one gives each a write and a flush of its own.
+			causes := r.Requests + did[result.IOs] + r.Requests/4 // the last are timers and jobs
+			for name, most := range map[string]int64{result.SystemCalls: 10 * r.Requests, result.Wakes: causes,
 				result.IOs: 5 * r.Requests, result.PageFaults: 1 << 20, result.FreshBytes: 1 << 30} {
 				if n := did[name]; n < 1 || n > most {
 					t.Errorf("%s: %d of %d requests", name, n, r.Requests)
