@@ -240,9 +240,9 @@ func (b *brokers) coldLoads() []*record.Load {
 	again := cold("again", "800MB"+old+", from its third pass on", "old-again", 7*time.Second,
 		goal(record.Beside), goal(record.OldBytes))
 	again.Before = written("again", "800MB")
-	one := cold("cold-1", gigabytes(10)+old+" in one partition", "old-one", 0,
+	one := cold("cold-1", gigabytes(4)+old+" in one partition", "old-one", 0,
 		goal(record.Beside), goal(record.OldBytes))
-	one.Before = written("lone", gigabytes(10), "--partitions", "1")
+	one.Before = written("lone", gigabytes(4), "--partitions", "1")
 	return []*record.Load{few, wide, again, one}
 }
 
