@@ -76,6 +76,7 @@ func (b *fetchTable) take(c *Core) *fetchTask {
 // free is part of reader.
 func (t *fetchTask) free(c *Core) {
 	clear(t.items)
+	clear(t.pieces)
 	if cap(t.items) > taskKeep {
 		t.items, t.order, t.cuts, t.pieces = nil, nil, nil, nil
 		for _, s := range t.subs {

@@ -22,6 +22,8 @@ var (
 	overlaps = conn.Rule{Served: true, Overlaps: true}
 	alone    = conn.Rule{Served: true, Copied: true}
 	early    = conn.Rule{Served: true, Early: true} // small, or answered at once
+	// What only reads, or creates what is not there yet.
+	query = conn.Rule{Served: true, Copied: true, Repeatable: true}
 	// Clients that commit without waiting would get one commit for each flush.
 	pipelined = conn.Rule{Served: true, Copied: true, Pipelined: true}
 	// What waits for other clients takes no part of what copies may have: they would wait for each
@@ -41,22 +43,22 @@ func init() {
 		protocol.Fetch:   {(*Core).fetch, overlaps},
 
 		protocol.ApiVersions:             {(*Core).apiVersions, early},
-		protocol.Metadata:                {by((*admin.Cluster).Metadata), alone},
-		protocol.ListOffsets:             {by((*admin.Cluster).ListOffsets), alone},
+		protocol.Metadata:                {by((*admin.Cluster).Metadata), query},
+		protocol.ListOffsets:             {by((*admin.Cluster).ListOffsets), query},
 		protocol.CreateTopics:            {byLatest((*admin.Cluster).CreateTopics), alone},
 		protocol.DeleteTopics:            {byLatest((*admin.Cluster).DeleteTopics), alone},
 		protocol.CreatePartitions:        {byLatest((*admin.Cluster).CreatePartitions), alone},
 		protocol.DeleteRecords:           {by((*admin.Cluster).DeleteRecords), alone},
-		protocol.OffsetForLeaderEpoch:    {by((*admin.Cluster).OffsetForLeaderEpoch), alone},
-		protocol.DescribeConfigs:         {by((*admin.Cluster).DescribeConfigs), alone},
+		protocol.OffsetForLeaderEpoch:    {by((*admin.Cluster).OffsetForLeaderEpoch), query},
+		protocol.DescribeConfigs:         {by((*admin.Cluster).DescribeConfigs), query},
 		protocol.AlterConfigs:            {byLatest((*admin.Cluster).AlterConfigs), alone},
 		protocol.IncrementalAlterConfigs: {byLatest((*admin.Cluster).IncrementalAlterConfigs), alone},
-		protocol.DescribeCluster:         {by((*admin.Cluster).DescribeCluster), alone},
-		protocol.DescribeTopicPartitions: {by((*admin.Cluster).DescribeTopicPartitions), alone},
-		protocol.DescribeLogDirs:         {by((*admin.Cluster).DescribeLogDirs), alone},
-		protocol.DescribeProducers:       {by((*admin.Cluster).DescribeProducers), alone},
+		protocol.DescribeCluster:         {by((*admin.Cluster).DescribeCluster), query},
+		protocol.DescribeTopicPartitions: {by((*admin.Cluster).DescribeTopicPartitions), query},
+		protocol.DescribeLogDirs:         {by((*admin.Cluster).DescribeLogDirs), query},
+		protocol.DescribeProducers:       {by((*admin.Cluster).DescribeProducers), query},
 
-		protocol.DescribeAcls: {by((*admin.Cluster).DescribeACLs), alone},
+		protocol.DescribeAcls: {by((*admin.Cluster).DescribeACLs), query},
 		protocol.CreateAcls:   {byLatest((*admin.Cluster).CreateACLs), alone},
 		protocol.DeleteAcls:   {byLatest((*admin.Cluster).DeleteACLs), alone},
 
@@ -66,36 +68,36 @@ func init() {
 		protocol.EndTxn:               {cold((*Core).endTransaction), alone},
 		protocol.TxnOffsetCommit:      {cold((*Core).txnOffsetCommit), alone},
 		protocol.WriteTxnMarkers:      {cold((*Core).writeTxnMarkers), alone},
-		protocol.DescribeTransactions: {cold((*Core).describeTransactions), alone},
-		protocol.ListTransactions:     {cold((*Core).listTransactions), alone},
+		protocol.DescribeTransactions: {cold((*Core).describeTransactions), query},
+		protocol.ListTransactions:     {cold((*Core).listTransactions), query},
 
-		protocol.FindCoordinator: {cold((*Core).findCoordinator), alone},
+		protocol.FindCoordinator: {cold((*Core).findCoordinator), query},
 		protocol.JoinGroup:       {cold((*Core).joinGroup), together},
 		protocol.SyncGroup:       {cold((*Core).syncGroup), together},
 		protocol.Heartbeat:       {cold((*Core).heartbeat), alone},
 		protocol.LeaveGroup:      {cold((*Core).leaveGroup), alone},
 		protocol.OffsetCommit:    {cold((*Core).offsetCommit), pipelined},
-		protocol.OffsetFetch:     {cold((*Core).offsetFetch), alone},
+		protocol.OffsetFetch:     {cold((*Core).offsetFetch), query},
 		protocol.OffsetDelete:    {cold((*Core).offsetDelete), alone},
-		protocol.DescribeGroups:  {cold((*Core).describeGroups), alone},
-		protocol.ListGroups:      {cold((*Core).listGroups), alone},
+		protocol.DescribeGroups:  {cold((*Core).describeGroups), query},
+		protocol.ListGroups:      {cold((*Core).listGroups), query},
 		protocol.DeleteGroups:    {cold((*Core).deleteGroups), alone},
 
 		protocol.ConsumerGroupHeartbeat: {cold((*Core).consumerHeartbeat), alone},
-		protocol.ConsumerGroupDescribe:  {cold((*Core).consumerDescribe), alone},
-		protocol.ListConfigResources:    {by((*admin.Cluster).ListConfigResources), alone},
+		protocol.ConsumerGroupDescribe:  {cold((*Core).consumerDescribe), query},
+		protocol.ListConfigResources:    {by((*admin.Cluster).ListConfigResources), query},
 
 		protocol.ShareFetch:       {cold((*Core).shareFetch), together},
 		protocol.ShareAcknowledge: {cold((*Core).shareAcknowledge), alone},
 
 		protocol.ShareGroupHeartbeat:       {cold((*Core).shareGroupHeartbeat), alone},
-		protocol.ShareGroupDescribe:        {cold((*Core).shareGroupDescribe), alone},
-		protocol.DescribeShareGroupOffsets: {cold((*Core).describeShareGroupOffsets), alone},
+		protocol.ShareGroupDescribe:        {cold((*Core).shareGroupDescribe), query},
+		protocol.DescribeShareGroupOffsets: {cold((*Core).describeShareGroupOffsets), query},
 
 		protocol.AlterShareGroupOffsets:  {cold((*Core).alterShareGroupOffsets), alone},
 		protocol.DeleteShareGroupOffsets: {cold((*Core).deleteShareOffsets), alone},
 		protocol.StreamsGroupHeartbeat:   {cold((*Core).streamsHeartbeat), alone},
-		protocol.StreamsGroupDescribe:    {cold((*Core).streamsDescribe), alone},
+		protocol.StreamsGroupDescribe:    {cold((*Core).streamsDescribe), query},
 	}
 }
 
@@ -103,7 +105,7 @@ func init() {
 func init() {
 	apis[protocol.SaslHandshake] = api{(*Core).saslHandshake, early}
 	apis[protocol.SaslAuthenticate] = api{(*Core).saslAuthenticate, early}
-	apis[protocol.DescribeUserScramCredentials] = api{by((*admin.Cluster).DescribeUsers), alone}
+	apis[protocol.DescribeUserScramCredentials] = api{by((*admin.Cluster).DescribeUsers), query}
 	apis[protocol.AlterUserScramCredentials] = api{byLatest((*admin.Cluster).AlterUsers), alone}
 	for key := protocol.CreateDelegationToken; key <= protocol.DescribeDelegationToken; key++ {
 		apis[key] = api{by((*admin.Cluster).DelegationTokens), alone}
@@ -114,13 +116,13 @@ func init() {
 func init() {
 	apis[protocol.ElectLeaders] = api{byLatest((*admin.Cluster).ElectLeaders), alone}
 	apis[protocol.AlterPartitionReassignments] = api{byLatest((*admin.Cluster).Reassign), alone}
-	apis[protocol.ListPartitionReassignments] = api{byLatest((*admin.Cluster).Reassignments), alone}
-	apis[protocol.DescribeQuorum] = api{by((*admin.Cluster).DescribeQuorum), alone}
+	apis[protocol.ListPartitionReassignments] = api{byLatest((*admin.Cluster).Reassignments), query}
+	apis[protocol.DescribeQuorum] = api{by((*admin.Cluster).DescribeQuorum), query}
 	apis[protocol.UpdateFeatures] = api{byLatest((*admin.Cluster).UpdateFeatures), alone}
 	apis[protocol.UnregisterBroker] = api{byLatest((*admin.Cluster).UnregisterBroker), alone}
 	apis[protocol.AddRaftVoter] = api{by((*admin.Cluster).AddRaftVoter), alone}
 	apis[protocol.RemoveRaftVoter] = api{by((*admin.Cluster).RemoveRaftVoter), alone}
-	apis[protocol.DescribeClientQuotas] = api{by((*admin.Cluster).DescribeClientQuotas), alone}
+	apis[protocol.DescribeClientQuotas] = api{by((*admin.Cluster).DescribeClientQuotas), query}
 	apis[protocol.AlterClientQuotas] = api{byLatest((*admin.Cluster).AlterClientQuotas), alone}
 	apis[protocol.AlterReplicaLogDirs] = api{by((*admin.Cluster).AlterReplicaLogDirs), alone}
 	for key := protocol.InitializeShareGroupState; key <= protocol.ReadShareGroupStateSummary; key++ {

@@ -6,6 +6,7 @@ import (
 
 	"millrace/engine/conn"
 	"millrace/engine/session"
+	"millrace/internal/arena"
 	"millrace/protocol"
 	"millrace/protocol/hot"
 	"millrace/segment"
@@ -38,12 +39,12 @@ func (t *fetchTask) answer(c *Core) {
 	if !deferred {
 		c.net.Fetched(cn, records)
 	}
-	b := c.net.Buffer(cn, t.metaMax()+c.scratch.hints.bytes)
-	if b == nil {
+	b, mem := c.fetchRoom(cn, t.metaMax()+c.scratch.hints.bytes)
+	if mem == nil {
 		return
 	}
-	meta := c.encodeFetch(t, b.Mem[:0], sessionID, c.net.ThrottleMillis(cn))
-	pieces := t.lineUp(meta, records)
+	pieces := t.lineUp(c.encodeFetch(t, mem, sessionID, c.net.ThrottleMillis(cn)), records)
+	pieces.Scarce = pieces.Scarce || b == nil
 	if len(t.cuts) > 0 && !cn.Session().Internal {
 		c.noteDelivery(t)
 	}
@@ -55,6 +56,20 @@ func (t *fetchTask) answer(c *Core) {
 		c.requests.Count(protocol.Fetch, t.code)
 	}
 	c.net.RespondPieces(cn, t.to, b, pieces)
+}
+
+// fetchRoom is memory to append n bytes of an answer to; nil: the connection is closed. One record may wake more
+// consumers of thousands of partitions than there are buffers for. Each may then have one answer on the heap, where
+// its task has several times as much already.
+func (c *Core) fetchRoom(cn *conn.Conn, n int) (*arena.Buf, []byte) {
+	if !c.net.Ample(n) && cn.Sole() {
+		return nil, make([]byte, 0, n)
+	}
+	b := c.net.Buffer(cn, n)
+	if b == nil {
+		return nil, nil
+	}
+	return b, b.Mem[:0]
 }
 
 // recordBytes is how many the answer would have.
@@ -168,18 +183,20 @@ func (c *Core) leftOut(all []segment.Abort) []hot.Aborted {
 // runOf returns where the run of items of one topic that begins at i ends, and how many
 // of them go into the answer.
 func runOf(items []fetchItem, i int) (end, n int) {
-	first := items[i].part
 	for end = i; end < len(items); end++ {
-		p := items[end].part
 		if !items[end].keep {
 			continue
 		}
-		if p.Topic != first.Topic || p.TopicID != first.TopicID {
+		if !items[end].sameTopic(&items[i]) {
 			break
 		}
 		n++
 	}
 	return end, n
+}
+
+func (it *fetchItem) sameTopic(other *fetchItem) bool {
+	return it.part.Topic == other.part.Topic && it.part.TopicID == other.part.TopicID
 }
 
 func countTopics(items []fetchItem) int {
@@ -227,10 +244,16 @@ func addExtents(p *conn.Pieces, exts []segment.Extent) {
 // metaMax is the room that the answer takes at most, without its records.
 func (t *fetchTask) metaMax() int {
 	n := hot.FetchAnswerMax
+	var last *fetchItem
 	for i := range t.items {
 		it := &t.items[i]
-		n += hot.FetchTopicMax + hot.FetchPartitionMax + len(it.part.Topic)
-		if it.send {
+		if !it.keep {
+			continue
+		}
+		if last == nil || !it.sameTopic(last) {
+			n, last = n+hot.FetchTopicMax+len(it.part.Topic), it
+		}
+		if n += hot.FetchPartitionMax; it.send {
 			r := &t.subs[it.core].reads[it.read]
 			n += hot.AbortedMax * (r.aborted[1] - r.aborted[0])
 		}

@@ -17,7 +17,8 @@
 //	    ZeroCopy: perhaps once with the result and More, and once with Freed).
 //	I2  Memory named by an op (Mem, Vec and what Vec points to) is off-heap, and
 //	    belongs to the kernel until the completion, the one without More. The Vec
-//	    array itself is copied by Submit.
+//	    array itself is copied by Submit. A send without ZeroCopy may name the heap,
+//	    which does not move, if the caller keeps a pointer for so long.
 //	I3  Only Wake may be called from another thread. Submit and Reap are called
 //	    from one locked OS thread for the ring's whole life; Close too, or by anyone
 //	    once that thread has ended.

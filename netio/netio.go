@@ -96,7 +96,7 @@ const (
 // SmallMost is up to how many bytes a receive counts as Small.
 const SmallMost = 1 << 10
 
-// Vec is one piece of a gathered send or write: off-heap address and length,
+// Vec is one piece of a gathered send or write: address (I2) and length,
 // laid out as struct iovec.
 type Vec struct {
 	Base *byte

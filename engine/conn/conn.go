@@ -43,7 +43,8 @@ type Conn struct {
 	due   responses
 	out   output
 
-	throttle throttle
+	throttle   throttle
+	repeatable *repeatable // or nil
 
 	// What handlers remember of a connection.
 	Failures  uint64 // those that the last Fetch was told of
@@ -165,7 +166,7 @@ func (s *Set) HangUp(cn *Conn) {
 	s.large.end(s, cn)
 	s.guests.remove(cn, s.now)
 	s.deadlines.Remove(&cn.deadline)
-	cn.Login = nil
+	cn.Login, cn.repeatable = nil, nil
 	if cn.tls != nil {
 		s.closeTLS(cn)
 	}

@@ -140,7 +140,7 @@ func TestResponsesAreBounded(t *testing.T) {
 	w := newWorld(t, 64<<20)
 	w.connect(1)
 	cn := w.s.slots[0]
-	w.s.responses = w.s.core.Pool.Budget() / responsePart / 2
+	w.s.takeBuffer(int(w.s.core.Pool.Budget() / responsePart / 2))
 	if w.s.Buffer(cn, 1000) == nil {
 		t.Error("a small response finds no memory")
 	}

@@ -31,4 +31,5 @@
 //	    100 KiB each way (pinned.go, intake.go).
 //	I13 Producers that send more than storage takes are read in turns, and what waits stays in their sockets
 //	    (backlog.go).
+//	I14 A request that only reads waits for room for its answer; an answer of a page never waits (deferred.go).
 package conn

@@ -21,6 +21,8 @@ type Rule struct {
 	Pipelined bool // or only with others of its API, whose order the handler keeps
 	Early     bool // may come before the client has said who it is
 	Copied    bool // its handler has a copy of it on the heap, until it is answered
+
+	Repeatable bool // it is served alone, and to serve it twice does no harm (deferred.go)
 }
 
 // Frame is one request as it came. It is valid until the next one; its bytes for as long as
@@ -42,6 +44,10 @@ type Frame struct {
 // Read has the connection read on.
 func (s *Set) TakeFrame(cn *Conn) *Frame {
 	s.resume(cn, PauseOrder|PauseMany) // mustWait decides anew
+	if rq := cn.repeatable; rq != nil && rq.state == repeatCalled {
+		rq.state = repeatSecond
+		return &rq.frame
+	}
 	in := &cn.in
 	if !cn.open() || s.stopping || cn.paused&pausedServing != 0 {
 		return nil
@@ -145,6 +151,9 @@ func (s *Set) admit(cn *Conn, frame []byte) *Frame {
 	if rule.Copied {
 		cn.due.at(f.To.seq).copied = len(frame)
 		s.copied += int64(len(frame))
+	}
+	if rule.Repeatable {
+		cn.repeatable = newRepeatable(f)
 	}
 	switch f.Key {
 	case protocol.Produce:

@@ -19,7 +19,8 @@ const (
 	// last half of it for those up to smallResponse.
 	responsePart  = 4
 	smallResponse = 64 << 10
-	// copiedPart: 1/8 as much is for the copies that handlers have of requests, on the heap.
+	// copiedPart: 1/8 as much is for the copies that handlers have of requests, on the heap; as much again for
+	// the requests that are deferred.
 	copiedPart = 8
 )
 
@@ -37,26 +38,67 @@ func (s *Set) FrameMax() int64 { return min(s.core.RequestMax, s.core.Pool.Budge
 // Tight says whether connections wait for memory, or responses hold half of what large ones may
 // have.
 func (s *Set) Tight() bool {
-	return len(s.waiting) > 0 || s.responses > s.core.Pool.Budget()/responsePart/4
+	return len(s.waiting)+s.deferred.count() > 0 || s.responses > s.core.Pool.Budget()/responsePart/4
 }
 
 // Buffer is memory for a response; nil when there is none: then the connection is closed.
 // Clients that ask and do not read get no more than a part of the memory, and a page each.
 func (s *Set) Buffer(cn *Conn, n int) *arena.Buf {
-	most := s.core.Pool.Budget() / responsePart
-	if n > smallResponse {
-		most /= 2
-	}
 	var b *arena.Buf
-	if s.responses == 0 || s.responses+int64(n) <= most || n <= arena.MinSize && cn.due.all() == 1 {
-		b = s.memory(n)
+	if s.withinShare(n, 0) || n <= arena.MinSize && cn.due.all() == 1 {
+		b = s.takeBuffer(n)
 	}
 	if b == nil {
-		s.dismiss(cn, "no memory for an answer", "setting", "memory.bytes")
-		return nil
+		s.noMemory(cn)
 	}
-	s.responses += int64(len(b.Mem))
 	return b
+}
+
+func (s *Set) noMemory(cn *Conn) { s.dismiss(cn, "no memory for an answer", "setting", "memory.bytes") }
+
+// withinShare says whether a response of n bytes leaves so many of the part for its like. One large response may be of
+// any size, and takes nothing from the half of the small ones.
+func (s *Set) withinShare(n int, left int64) bool {
+	half := s.core.Pool.Budget() / responsePart / 2
+	if n > smallResponse {
+		return s.largeResponses == 0 || s.responses+int64(n)+left <= half
+	}
+	return s.responses-max(s.largeResponses-half, 0)+int64(n)+left <= 2*half
+}
+
+// spares says whether there is memory for a response of n bytes, and some left for those that cannot wait.
+func (s *Set) spares(n int) bool {
+	pool := s.core.Pool
+	return s.withinShare(n, pool.Budget()/responsePart/4) &&
+		(pool.Held()+int64(arena.SizeFor(n)) <= pool.Budget() || s.core.Yield(n))
+}
+
+// takeBuffer is memory that counts as a response's, or nil.
+func (s *Set) takeBuffer(n int) *arena.Buf {
+	b := s.memory(n)
+	if b != nil {
+		s.countResponse(b, 1)
+	}
+	return b
+}
+
+// freeBuffer gives that of a response back, if it has one.
+func (s *Set) freeBuffer(r *response) {
+	if r.buf == nil {
+		return
+	}
+	if r.buf.Refs() == 1 {
+		s.countResponse(r.buf, -1)
+	}
+	s.core.Pool.Release(r.buf)
+	r.buf = nil
+}
+
+func (s *Set) countResponse(b *arena.Buf, sign int64) {
+	bytes := sign * int64(len(b.Mem))
+	if s.responses += bytes; len(b.Mem) > smallResponse {
+		s.largeResponses += bytes
+	}
 }
 
 // memory is pool memory; written data that is only kept for readers gives way to it.

@@ -156,6 +156,7 @@ func (s *Set) populated(cn *Conn, res int32) {
 // lineUp turns ready responses into pieces.
 func (s *Set) lineUp(cn *Conn) {
 	out, due := &cn.out, &cn.due
+	clear(out.pieces) // some may be on the heap
 	out.pieces, out.mapped, out.scarce = out.pieces[:0], false, false
 	out.pins.beyond, out.pins.large = false, false
 	for out.queued = due.head; out.queued != due.tail; out.queued++ {
@@ -181,7 +182,7 @@ func (s *Set) lineUp(cn *Conn) {
 	}
 }
 
-// Piece is off-heap memory as a part of a gathered operation.
+// Piece is memory as a part of a gathered operation.
 func Piece(mem []byte) netio.Vec { return netio.Vec{Base: &mem[0], Len: uint64(len(mem))} }
 
 // giveBack drops the responses that are out, once no send has their memory. Which send had which does not

@@ -84,6 +84,9 @@ func (s *Set) Find(to Ref) *Conn {
 	return nil
 }
 
+// Sole says that no more than one response of the connection is not out.
+func (cn *Conn) Sole() bool { return cn.due.count() <= 1 }
+
 // Attach names the task of a response: Released tells when it is out, or its client is gone.
 func (s *Set) Attach(to Ref, task any) { s.get(to.slot, to.gen).due.at(to.seq).task = task }
 
@@ -119,22 +122,27 @@ type Pieces struct {
 	Scarce  bool // their memory is not to be lent: it would stay with the kernel until the client reads
 }
 
-// RespondPieces is Respond for those.
+// RespondPieces is Respond for those. buf, which may be nil, is of Buffer.
 func (s *Set) RespondPieces(cn *Conn, to Ref, buf *arena.Buf, p Pieces) {
 	r := cn.due.at(to.seq)
 	r.buf, r.pieces, r.size, r.windows, r.scarce = buf, p.Vec, p.Size, p.Windows, p.Scarce
 	s.done(cn, r, responseReady)
 }
 
-// RespondCopy sends a frame that is not in the memory of Room.
-func (s *Set) RespondCopy(to Ref, frame []byte) {
+// RespondCopy sends a frame that is not in the memory of Room. Deferred: it does not, and TakeFrame is going to give
+// its request again (Rule.Repeatable).
+func (s *Set) RespondCopy(to Ref, frame []byte) (deferred bool) {
 	cn := s.Find(to)
 	if cn == nil {
-		return
+		return false
+	}
+	if cn.repeatable != nil && s.deferred.defers(s, cn, len(frame)) {
+		return true
 	}
 	if mem := s.Room(cn, to, len(frame)); mem != nil {
 		s.Respond(cn, to, append(mem, frame...))
 	}
+	return false
 }
 
 // Silent completes a request that wants no response (acks=0).
@@ -170,12 +178,7 @@ func (s *Set) drop(r *response) {
 	if r.state == responsePending {
 		s.promised--
 	}
-	if r.buf != nil {
-		if r.buf.Refs() == 1 {
-			s.responses -= int64(len(r.buf.Mem))
-		}
-		s.core.Pool.Release(r.buf)
-	}
+	s.freeBuffer(r)
 	s.copied -= int64(r.copied)
 	if r.task != nil {
 		s.released = append(s.released, r.task)

@@ -99,6 +99,9 @@ type Set struct {
 	frame     Frame // that is being served
 	admission admission
 
+	largeResponses int64 // those bytes of responses that are in buffers beyond smallResponse
+	deferred       deferredRequests
+
 	slicer slicer
 
 	sealed     tlsbuf.Buffers
@@ -140,6 +143,7 @@ func (s *Set) Resume(behind bool) {
 	}
 	s.unmute()
 	s.large.resume(s)
+	s.deferred.resume(s)
 	s.wide.resume(s)
 }
 
@@ -170,7 +174,7 @@ func (s *Set) Wakes() clock.Instant {
 	if len(s.waiting) > 0 {
 		next = min(next, s.retry)
 	}
-	return min(next, s.backlog.wakes(), s.deadlines.Next(), s.slicer.wakes(s.now))
+	return min(next, s.backlog.wakes(), s.deadlines.Next(), s.slicer.wakes(s.now), s.deferred.wakes(s.now))
 }
 
 // Released are the tasks of responses that are out, or whose clients are gone. The list is
@@ -194,7 +198,7 @@ type Figures struct {
 // Figures counts.
 func (s *Set) Figures() Figures {
 	f := Figures{
-		Live: s.live, Waiting: len(s.waiting) + s.backlog.line.Len(),
+		Live: s.live, Waiting: len(s.waiting) + s.backlog.line.Len() + s.deferred.count(),
 		Received: s.received + s.sealed.Held(), Responses: s.responses,
 		LargeWaiting: s.large.waiting, LargeBytes: s.large.held, Guests: s.guests.count, GuestBytes: s.guests.bytes,
 	}

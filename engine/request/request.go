@@ -107,12 +107,18 @@ func (c *Core) keep(frame []byte) {
 
 func (rq *Request) send(resp kmsg.Response) {
 	rq.amend(resp)
-	rq.core.Count(rq.Key, Errors(resp)...)
+	codes := Errors(resp)
 	frame := rq.encode(rq.core.frame[:0], resp, rq.core.Net.ThrottleMillis(rq.Conn()))
-	rq.core.Net.RespondCopy(rq.to, frame)
+	rq.respond(frame, codes)
 	rq.core.keep(frame)
 	if rq.in != nil {
 		rq.core.recycle(rq.in)
+	}
+}
+
+func (rq *Request) respond(frame []byte, codes []protocol.Code) {
+	if deferred := rq.core.Net.RespondCopy(rq.to, frame); !deferred {
+		rq.core.Count(rq.Key, codes...)
 	}
 }
 
@@ -173,7 +179,6 @@ func (rq *Request) AnswerFrom(size int, build func() kmsg.Response) {
 		return built{rq.encode(nil, resp, throttleMillis), Errors(resp)}
 	}, func(v any) {
 		b := v.(built)
-		rq.core.Count(rq.Key, b.codes...)
-		rq.core.Net.RespondCopy(rq.to, b.frame)
+		rq.respond(b.frame, b.codes)
 	})
 }

@@ -1,12 +1,14 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -126,4 +128,74 @@ func TestProducersOfAllCoresTakeTurns(t *testing.T) {
 			t.Errorf("answers of each: %v", turns)
 		}
 	})
+}
+
+// More clients than there is memory for answers have all asked before any reads. All are answered.
+func TestMoreAnswersThanBuffers(t *testing.T) {
+	const clients, partitions = 150, 3000
+	topic := "wide"
+	fetch := kmsg.NewPtrFetchRequest()
+	fetch.Version, fetch.SessionEpoch, fetch.Topics = 12, -1, []kmsg.FetchRequestTopic{{Topic: topic}}
+	for i := range int32(partitions) {
+		part := kmsg.NewFetchRequestTopicPartition()
+		part.Partition, part.PartitionMaxBytes = i, 1<<20
+		fetch.Topics[0].Partitions = append(fetch.Topics[0].Partitions, part)
+	}
+	metadata := &kmsg.MetadataRequest{Version: 9, Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
+	onEngines(t, func(t *testing.T, io string) {
+		m, args := planMutualTLS(t)
+		p := Start(t, "", append([]string{"--listen", "127.0.0.1:0", "--io", io, "--cores", "1",
+			"--set", fmt.Sprint("memory.bytes=", 32<<20)}, args...)...)
+		createTopic(t, client(t, p), topic, partitions, nil)
+		alice := m.ca.Issue("alice")
+		for _, req := range []kmsg.Request{metadata, fetch} {
+			conns := make([]*wire.Conn, clients)
+			for i := range conns {
+				if i%5 == 0 {
+					conns[i] = wire.Over(m.connect(t, alice), time.Minute)
+				} else {
+					conns[i] = wire.Over(dialNarrow(t, p.Addr), time.Minute)
+				}
+			}
+			askTogether(t, conns, req, 20*partitions)
+		}
+	})
+}
+
+// dialNarrow connects with small segments and a small window: else loopback takes megabytes at once.
+func dialNarrow(t *testing.T, addr string) net.Conn {
+	d := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) (err error) {
+		failed := raw.Control(func(fd uintptr) {
+			err = errors.Join(syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG, 536),
+				syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 4096))
+		})
+		return errors.Join(failed, err)
+	}}
+	c, err := d.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+// askTogether wants answers of so many bytes at least.
+func askTogether(t *testing.T, conns []*wire.Conn, req kmsg.Request, least int) {
+	for _, c := range conns {
+		if err := c.Send(req); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var all sync.WaitGroup
+	var failed atomic.Int32
+	for _, c := range conns {
+		all.Go(func() {
+			if resp, err := c.Take(); err != nil || len(resp.AppendTo(nil)) < least {
+				failed.Add(1)
+			}
+		})
+	}
+	if all.Wait(); failed.Load() > 0 {
+		t.Errorf("%T: %d of %d are not answered", req, failed.Load(), len(conns))
+	}
 }

@@ -1,0 +1,150 @@
+package engine
+
+import (
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// herd is clients that have all sent the same request, and read only when they are told to.
+type herd struct {
+	*rig
+	req kmsg.Request
+	fds []int32
+}
+
+const herdPartitions = 3000
+
+// herdRig has 8 MiB for responses.
+func herdRig(t *testing.T) *rig {
+	r := newRig(t, 1)
+	r.create("wide", herdPartitions)
+	r.create("middle", 900)
+	r.cores[0].pool.SetBudget(32 << 20)
+	return r
+}
+
+func (r *rig) herd(n int, req kmsg.Request) *herd {
+	h := &herd{rig: r, req: req}
+	for range n {
+		fd := r.connect(0)
+		r.ends[fd].slow, h.fds = true, append(h.fds, fd)
+		r.write(fd, formatter.AppendRequest(nil, req, 42))
+	}
+	return h
+}
+
+func (h *herd) closed() (n int) {
+	for _, fd := range h.fds {
+		if h.ends[fd].shut {
+			n++
+		}
+	}
+	return n
+}
+
+func (h *herd) wait(d time.Duration) {
+	for end := h.now.Mono.Add(d); h.now.Mono < end; h.run() {
+		h.now.Mono = h.now.Mono.Add(min(d, 100*time.Millisecond))
+	}
+}
+
+// read takes all answers, and returns the last.
+func (h *herd) read() (resp kmsg.Response) {
+	h.t.Helper()
+	if n := h.closed(); n > 0 {
+		h.t.Fatalf("%d of %d connections are closed", n, len(h.fds))
+	}
+	for _, fd := range h.fds {
+		h.ends[fd].slow = false
+		h.take(fd, 1<<30)
+		h.wait(10 * time.Millisecond)
+		if resp = h.answer(fd, h.req); len(h.ends[fd].got) > 0 {
+			h.t.Fatal("more than one answer")
+		}
+	}
+	if f := h.cores[0].net.Figures(); f.Responses != 0 || f.Waiting != 0 {
+		h.t.Fatalf("left: %+v", f)
+	}
+	return resp
+}
+
+func metadataOf(topic string) *kmsg.MetadataRequest {
+	return &kmsg.MetadataRequest{Version: 9, Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
+}
+
+// More clients ask at once than there is memory for answers. None is closed, and those who waited are told the same.
+func TestHerdIsAnswered(t *testing.T) {
+	offsets := &kmsg.ListOffsetsRequest{Version: 1, ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "wide"}}}
+	for i := range int32(herdPartitions) {
+		offsets.Topics[0].Partitions = append(offsets.Topics[0].Partitions,
+			kmsg.ListOffsetsRequestTopicPartition{Partition: i, Timestamp: -1})
+	}
+	for name, c := range map[string]struct {
+		clients int
+		req     kmsg.Request
+	}{
+		"built by a helper": {100, metadataOf("wide")},
+		"built by the core": {400, metadataOf("middle")},
+		"a wide request":    {100, offsets},
+		"log directories":   {100, &kmsg.DescribeLogDirsRequest{Version: 2}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := herdRig(t)
+			want := r.ask(r.connect(0), c.req).AppendTo(nil)
+			h := r.herd(c.clients, c.req)
+			if f := r.cores[0].net.Figures(); f.Waiting == 0 || f.Responses > 8<<20 {
+				t.Errorf("%+v", f)
+			}
+			if !slices.Equal(h.read().AppendTo(nil), want) {
+				t.Fatal("the last one is told something else")
+			}
+		})
+	}
+}
+
+// One record wakes them all.
+func TestHerdOfWideFetches(t *testing.T) {
+	r := herdRig(t)
+	req := fetchRequest("wide", 0, 0, 10_000)
+	parts := slices.Repeat(req.Topics[0].Partitions, herdPartitions)
+	for i := range parts {
+		parts[i].Partition = int32(i)
+	}
+	req.Topics[0].Partitions = parts
+	h, recs := r.herd(60, req), records(1, "news")
+	r.ask(r.connect(0), produceRequest("wide", 7, recs))
+	runtime.GC()
+	got := h.read().(*kmsg.FetchResponse).Topics[0].Partitions
+	if len(got) != herdPartitions || len(got[7].RecordBatches) != len(recs) {
+		t.Fatalf("%d partitions, %+v", len(got), got[7])
+	}
+
+	// One that sends on without reading gets no heap for that.
+	h = r.herd(1, req)
+	for range 60 {
+		r.write(h.fds[0], formatter.AppendRequest(nil, req, 42))
+	}
+	if h.closed() == 0 {
+		t.Fatal("it has any number of answers")
+	}
+}
+
+// Clients that never read hold up nobody whose answers are smaller, and others for a bounded time.
+func TestHerdThatDoesNotRead(t *testing.T) {
+	r := herdRig(t)
+	h, honest := r.herd(200, metadataOf("wide")), r.connect(0)
+	r.ask(honest, metadataOf("middle"))
+	r.ask(honest, produceRequest("wide", 0, records(1, "v")))
+	if h.wait(15 * time.Second); h.closed() == 0 || h.closed() > 20 {
+		t.Fatalf("%d are closed, where those with an answer were to be", h.closed())
+	}
+	r.write(honest, formatter.AppendRequest(nil, h.req, 42))
+	if h.wait(30 * time.Second); h.closed() != len(h.fds) {
+		t.Fatalf("%d are closed", h.closed())
+	}
+	r.answer(honest, h.req)
+}
