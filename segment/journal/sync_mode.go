@@ -56,7 +56,8 @@ func (st *syncMode) took(nanos int64) {
 		way = 1
 	}
 	nanos = max(nanos, 1)
-	if st.mean[way] == 0 {
+	// Until both are known the least counts: the first commits wait for a disk that is busy with the start.
+	if st.mean[way] == 0 || st.mean[1] == 0 && nanos < st.mean[way] {
 		st.mean[way] = nanos
 	}
 	one, two := st.mean[0], st.mean[1]

@@ -63,6 +63,23 @@ func TestStepsBearAStall(t *testing.T) {
 	}
 }
 
+func TestStepsBearASlowStart(t *testing.T) {
+	var st syncMode
+	for i := range 4 * stepTrial {
+		switch st.begin(); {
+		case i < 10:
+			st.took(5_000_000)
+		case st.inTwo():
+			st.took(105_000)
+		default:
+			st.took(80_000)
+		}
+		if st.two {
+			t.Fatalf("two steps are usual after %d commits", i)
+		}
+	}
+}
+
 func TestStepsKeepToTheOnlyWay(t *testing.T) {
 	st := syncMode{always: true}
 	for range 10 * stepTrial {
