@@ -27,7 +27,7 @@ func (c *Core) produce(f *conn.Frame) {
 		c.net.Malformed(f)
 		return
 	}
-	t := c.produces.take(c.cores(), c.id)
+	t := c.produces.take(c, rq)
 	t.parts = slices.Grow(t.parts, rq.Partitions) // at once: doubling leaves four times as much garbage
 	t.to, t.version, t.correlation = f.To, f.Version, f.Correlation
 	t.acks, t.timeout, t.host, t.pipelined = rq.Acks, rq.TimeoutMillis, f.Session.Host, f.Pipelined

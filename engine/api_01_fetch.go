@@ -5,7 +5,7 @@ import (
 
 	"millrace/engine/conn"
 	"millrace/engine/session"
-	"millrace/internal/clock"
+	"millrace/internal/spare"
 	"millrace/netio"
 	"millrace/protocol"
 	"millrace/protocol/hot"
@@ -21,13 +21,14 @@ type fetchTask struct {
 	committed   bool
 	ticket      session.Ticket
 	ticketed    bool
+	throttled   bool          // it is answered without partitions
+	count       *int          // of wideFetches that has its width, or nil
 	wide        *wideSession  // nil: none of its partitions is idle
 	code        protocol.Code // of the whole request: its session is not there
 
 	items  []fetchItem
 	cuts   []fetchCut
 	pieces []netio.Vec // the answer: meta bytes and records in turn
-	next   *fetchTask
 }
 
 // fetchItem is one partition of the request, at home.
@@ -43,33 +44,33 @@ type fetchItem struct {
 
 // fetchTable is a core's Fetch requests.
 type fetchTable struct {
-	free     *fetchTask
+	spare    spare.Sized[fetchTask]
+	wide     wideFetches
 	sessions *session.Cache
 	idle     idleTable
-	made     int  // tasks that exist
+	used     int  // tasks
 	byRack   bool // readers are sent to a replica in their rack
 }
 
 func (b *fetchTable) init(c *Core) {
 	b.byRack = strings.HasSuffix(c.text("replica.selector.class"), ".RackAwareReplicaSelector")
 	b.idle.waiting = make([][]*fetchItem, c.cfg.Cores)
+	most := c.cfg.mostPartitions()
+	b.wide.most, b.spare.Most, c.reads.watches.spare.Most = most, most, most
 	b.sessions = session.New(session.Options{
 		Core: c.id, Cores: c.cfg.Cores, Slots: max(1, c.cfg.SessionSlots/c.cfg.Cores),
-		MaxPartitions: session.DefaultMaxPartitions, EvictAfter: session.DefaultEvictAfter,
+		MaxPartitions: min(most, session.DefaultMaxPartitions), EvictAfter: session.DefaultEvictAfter,
 		Seed: c.cfg.Seed,
 	})
 }
 
-func (b *fetchTable) take(c *Core) *fetchTask {
-	t := b.free
-	if t == nil {
-		t = &fetchTask{}
+func (b *fetchTable) take(c *Core, width int, code protocol.Code) *fetchTask {
+	t := b.spare.Get(width)
+	if t.reader == nil {
 		t.reader, t.subs = t, make([]*readSub, c.cores())
-		b.made++
-	} else {
-		b.free = t.next
 	}
-	t.next, t.ticketed, t.code = nil, false, protocol.None
+	t.width, t.ticketed, t.throttled, t.code = width, false, false, code
+	b.used++
 	return t
 }
 
@@ -77,16 +78,12 @@ func (b *fetchTable) take(c *Core) *fetchTask {
 func (t *fetchTask) free(c *Core) {
 	clear(t.items)
 	clear(t.pieces)
-	if cap(t.items) > taskKeep {
-		t.items, t.order, t.cuts, t.pieces = nil, nil, nil, nil
-		for _, s := range t.subs {
-			if s != nil {
-				s.reads, s.extents = nil, nil
-			}
-		}
+	if t.count != nil {
+		*t.count -= t.width
 	}
-	t.ticket, t.by, t.watches = session.Ticket{}, fetchClient{}, nil
-	t.next, c.fetches.free = c.fetches.free, t
+	t.ticket, t.by, t.watches, t.count = session.Ticket{}, fetchClient{}, nil, nil
+	c.fetches.used--
+	c.fetches.spare.Put(t, t.width)
 }
 
 // close is part of reader: the session's next request may come in.
@@ -110,13 +107,14 @@ func (c *Core) fetch(f *conn.Frame) {
 		c.net.Malformed(f)
 		return
 	}
-	t := c.fetches.take(c)
+	by := c.fetchClientOf(f, rq) // first: it decides what the session may evict
+	t := c.fetches.open(c, f.Version, rq)
 	c.net.Attach(f.To, t)
 	if c.sampler != nil {
 		c.trace(f)
 	}
 	t.to, t.version, t.correlation = f.To, f.Version, f.Correlation
-	t.committed, t.by = rq.ReadCommitted, c.fetchClientOf(f, rq)
+	t.committed, t.by = rq.ReadCommitted, by
 	if t.followers = f.Version >= fromFollowers; c.fetches.byRack {
 		t.rack = append(t.rack[:0], rq.RackID...)
 	}
@@ -124,11 +122,10 @@ func (c *Core) fetch(f *conn.Frame) {
 	cn := c.net.Find(f.To)
 	t.maxBytes, t.sealed = c.net.FetchMax(cn, t.maxBytes), cn.Sealed()
 	t.minBytes = min(int(max(rq.MinBytes, 0)), t.maxBytes)
-	t.deadline = c.now.Mono + clock.Instant(max(rq.MaxWaitMillis, 0))*1_000_000
+	t.deadline = c.now.Mono.Add(c.fetches.wide.wait(t, rq.MaxWaitMillis))
 	t.waits, t.watches = t.minBytes > 0 && rq.MaxWaitMillis > 0, c.watchesOf(cn)
 	t.watches.waiting = &t.readPlan
-	t.ticket, t.code = c.fetches.sessions.Open(c.now.Mono, f.Version, rq)
-	if t.ticketed = t.code == protocol.None; t.ticketed {
+	if t.ticketed {
 		t.joinSession(c)
 	}
 	c.reads.start(c, &t.readPlan)
@@ -198,6 +195,9 @@ func (k *cluster) fetchedTopic(p *session.Partition, likely *topic) (*topic, pro
 func (t *fetchTask) enough(c *Core) bool {
 	if t.ticketed && !t.ticket.Current() || t.revoked(c) || t.late || t.deadline <= c.now.Mono {
 		return true
+	}
+	if t.throttled {
+		return false
 	}
 	bytes, waits, failed := 0, t.leavesOut(), false
 	for i := range t.items {

@@ -373,7 +373,7 @@ func BenchmarkProduceCheck(b *testing.B) {
 	r.grant(list...)
 	c, put := r.cores[0], formatter.AppendRequest(nil, produceRequest("t", 0, nil), 1)
 	r.write(r.connect(0), put)
-	to, client := c.produces.free.to, &conn.Session{Principal: conn.Anonymous}
+	to, client := c.produces.spare.Get(1).to, &conn.Session{Principal: conn.Anonymous}
 	topics := []topic{{meta: &raftmeta.Topic{Name: "orders.12345"}}, {meta: &raftmeta.Topic{Name: "orders.54321"}}}
 	for mask, name := range []string{"remembered", "looked-up"} {
 		b.Run(name, func(b *testing.B) {

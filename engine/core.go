@@ -107,7 +107,7 @@ func newCore(p parts) *Core {
 	c.topics.init(p.placed, p.opened)
 	c.initReplicas()
 	c.initLogins(p.bound)
-	c.produces.init(p.cfg.Cores)
+	c.produces.init(p.cfg)
 	c.fetches.init(c)
 	c.groups.init(c)
 	c.txns.init(c)

@@ -6,7 +6,6 @@ import (
 
 	"millrace/engine/conn"
 	"millrace/engine/session"
-	"millrace/internal/arena"
 	"millrace/protocol"
 	"millrace/protocol/hot"
 	"millrace/segment"
@@ -39,11 +38,11 @@ func (t *fetchTask) answer(c *Core) {
 	if !deferred {
 		c.net.Fetched(cn, records)
 	}
-	b, mem := c.fetchRoom(cn, t.metaMax()+c.scratch.hints.bytes)
+	b, mem := t.room(c, cn, t.metaMax()+c.scratch.hints.bytes)
 	if mem == nil {
 		return
 	}
-	pieces := t.lineUp(c.encodeFetch(t, mem, sessionID, c.net.ThrottleMillis(cn)), records)
+	pieces := t.lineUp(c.encodeFetch(t, mem, sessionID, t.throttleMillis(c, cn)), records)
 	pieces.Scarce = pieces.Scarce || b == nil
 	if len(t.cuts) > 0 && !cn.Session().Internal {
 		c.noteDelivery(t)
@@ -56,20 +55,6 @@ func (t *fetchTask) answer(c *Core) {
 		c.requests.Count(protocol.Fetch, t.code)
 	}
 	c.net.RespondPieces(cn, t.to, b, pieces)
-}
-
-// fetchRoom is memory to append n bytes of an answer to; nil: the connection is closed. One record may wake more
-// consumers of thousands of partitions than there are buffers for. Each may then have one answer on the heap, where
-// its task has several times as much already.
-func (c *Core) fetchRoom(cn *conn.Conn, n int) (*arena.Buf, []byte) {
-	if !c.net.Ample(n) && cn.Sole() {
-		return nil, make([]byte, 0, n)
-	}
-	b := c.net.Buffer(cn, n)
-	if b == nil {
-		return nil, nil
-	}
-	return b, b.Mem[:0]
 }
 
 // recordBytes is how many the answer would have.

@@ -173,9 +173,11 @@ func TestIdlePartitionsAreNotRead(t *testing.T) {
 			f.send()
 			f.produce(i % wideParts)
 			f.receive()
-			read += len(f.cores[0].fetches.free.items)
+			last := f.cores[0].fetches.spare.Get(wideParts)
+			read += len(last.items)
+			f.cores[0].fetches.spare.Put(last, wideParts)
 		}
-		if read /= 2 * wideParts; read > cores*watchSize+2*idleAfter || f.mallocs >= wideParts {
+		if read /= 2 * wideParts; read == 0 || read > cores*watchSize+2*idleAfter || f.mallocs >= wideParts {
 			t.Errorf("%d cores: a fetch reads %d partitions; %d allocations", cores, read, f.mallocs)
 		}
 	}

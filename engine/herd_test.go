@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/protocol"
 )
 
 // herd is clients that have all sent the same request, and read only when they are told to.
@@ -106,31 +108,76 @@ func TestHerdIsAnswered(t *testing.T) {
 	}
 }
 
-// One record wakes them all.
-func TestHerdOfWideFetches(t *testing.T) {
-	r := herdRig(t)
-	req := fetchRequest("wide", 0, 0, 10_000)
-	parts := slices.Repeat(req.Topics[0].Partitions, herdPartitions)
+// fetchOfMany asks for the first n partitions.
+func fetchOfMany(topic string, n int, waitMillis int32) *kmsg.FetchRequest {
+	req := fetchRequest(topic, 0, 0, waitMillis)
+	parts := slices.Repeat(req.Topics[0].Partitions, n)
 	for i := range parts {
 		parts[i].Partition = int32(i)
 	}
 	req.Topics[0].Partitions = parts
-	h, recs := r.herd(60, req), records(1, "news")
+	return req
+}
+
+// One record wakes them all.
+func TestHerdOfWideFetches(t *testing.T) {
+	r := herdRig(t)
+	h, recs := r.herd(60, fetchOfMany("wide", herdPartitions, 10_000)), records(1, "news")
 	r.ask(r.connect(0), produceRequest("wide", 7, recs))
 	runtime.GC()
 	got := h.read().(*kmsg.FetchResponse).Topics[0].Partitions
 	if len(got) != herdPartitions || len(got[7].RecordBatches) != len(recs) {
 		t.Fatalf("%d partitions, %+v", len(got), got[7])
 	}
+}
 
-	// One that sends on without reading gets no heap for that.
-	h = r.herd(1, req)
-	for range 60 {
-		r.write(h.fds[0], formatter.AppendRequest(nil, req, 42))
+// Beyond the limit wide fetches are throttled, and narrow ones are not. Neither long waits nor answers that are never
+// read keep it so.
+func TestWideFetchesAreBounded(t *testing.T) {
+	r := herdRig(t)
+	w, req := &r.cores[0].fetches.wide, fetchOfMany("wide", herdPartitions, 600_000)
+	w.most = 4 * herdPartitions
+	h, honest := r.herd(20, req), r.connect(0)
+	if w.full != w.most+herdPartitions {
+		t.Fatalf("%d partitions are held", w.full)
 	}
-	if h.closed() == 0 {
-		t.Fatal("it has any number of answers")
+	r.write(honest, formatter.AppendRequest(nil, req, 42))
+	if len(r.ends[honest].got) > 0 {
+		t.Fatal("a client that knows of no throttling would turn in a circle")
 	}
+	h.wait(fetchThrottle)
+	if got := r.answer(honest, req).(*kmsg.FetchResponse); got.ErrorCode != 0 || got.ThrottleMillis == 0 || len(got.Topics) > 0 {
+		t.Fatalf("%+v", got)
+	}
+	served := func(n int) {
+		t.Helper()
+		got := r.ask(honest, fetchOfMany("wide", n, 0)).(*kmsg.FetchResponse)
+		if got.ThrottleMillis != 0 || len(got.Topics[0].Partitions) != n {
+			t.Fatalf("%+v", got)
+		}
+	}
+	served(wideFrom - 1)
+	if h.wait(25 * time.Second); w.full != w.most/2 {
+		t.Fatalf("%d partitions are held", w.full)
+	}
+	served(herdPartitions)
+}
+
+// A request of a few bytes stands for all partitions of its session, and any number of connections may send one.
+func TestFetchesOfOneSessionAreBounded(t *testing.T) {
+	r := herdRig(t)
+	w, req := &r.cores[0].fetches.wide, fetchOfMany("wide", herdPartitions, 0)
+	w.most, req.SessionEpoch = 4*herdPartitions, 0
+	req.SessionID = r.ask(r.connect(0), req).(*kmsg.FetchResponse).SessionID
+	req.Topics, req.MaxWaitMillis = nil, 600_000
+	for req.SessionEpoch = 1; req.SessionEpoch <= 5; req.SessionEpoch++ {
+		r.herd(1, req)
+	}
+	got := r.ask(r.connect(0), req).(*kmsg.FetchResponse)
+	if protocol.Code(got.ErrorCode) != protocol.InvalidFetchSessionEpoch || w.incremental != w.most+herdPartitions {
+		t.Fatalf("%d partitions are held; %+v", w.incremental, got)
+	}
+	r.ask(r.connect(0), fetchOfMany("wide", herdPartitions, 0))
 }
 
 // Clients that never read hold up nobody whose answers are smaller, and others for a bounded time.

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"encoding/binary"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
 	"millrace/internal/clock"
+	"millrace/internal/spare"
 	"millrace/protocol"
 )
 
@@ -170,29 +172,21 @@ func TestUnreadAnswersGiveWay(t *testing.T) {
 	c.reads.pinned = 0
 }
 
-// A request of very many partitions leaves nothing behind.
+// What a request of many partitions has needed does not go to one of few, and of very many nothing is left.
 func TestManyPartitionsAreForgotten(t *testing.T) {
 	r := newRig(t, 2)
 	r.create("t", 2)
 	fd, c := r.connect(0), r.cores[0]
-	p, f := produceRequest("t", 0, nil), fetchRequest("t", 0, 0, 0)
-	for range 2 * taskKeep {
-		p.Topics[0].Partitions = append(p.Topics[0].Partitions, p.Topics[0].Partitions[0])
-		f.Topics[0].Partitions = append(f.Topics[0].Partitions, f.Topics[0].Partitions[0])
+	for _, n := range []int{1, 1000, 2 * spare.Largest} {
+		p := produceRequest("t", 0, nil)
+		p.Topics[0].Partitions = slices.Repeat(p.Topics[0].Partitions, n)
+		r.ask(fd, p)
+		r.ask(fd, fetchOfMany("t", n, 0))
 	}
-	r.ask(fd, p)
-	r.ask(fd, f)
-	for x := c.produces.free; x != nil; x = x.next {
-		if cap(x.parts) > taskKeep {
-			t.Errorf("room for %d partitions is kept for the next Produce", cap(x.parts))
+	for n, kept := range map[int]int{1: 1, 1000: 1000, spare.Largest: 0, 2 * spare.Largest: 0} {
+		p, f := cap(c.produces.spare.Get(n).parts), cap(c.fetches.spare.Get(n).items)
+		if min(p, f) < kept || max(p, f) > 2*kept {
+			t.Errorf("requests of %d partitions find room for %d and %d", n, p, f)
 		}
-	}
-	for x := c.fetches.free; x != nil; x = x.next {
-		if cap(x.items) > taskKeep {
-			t.Errorf("room for %d partitions is kept for the next Fetch", cap(x.items))
-		}
-	}
-	if c.fetches.free == nil || c.produces.free == nil {
-		t.Error("no task is free")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"millrace/internal/arena"
 	"millrace/internal/clock"
 	"millrace/internal/mutant"
+	"millrace/internal/spare"
 	"millrace/protocol"
 	"millrace/protocol/batch"
 	"millrace/protocol/hot"
@@ -35,7 +36,7 @@ type produceTask struct {
 	waits       bool          // one of the partitions is on its way to another core
 	trace       *sample.Trace // nil unless it is sampled; only its home looks into it
 	notBefore   clock.Instant // the latest of its sub-requests'
-	next        *produceTask
+	width       int           // that it was taken for
 }
 
 type produceTopic struct {
@@ -83,14 +84,10 @@ type produceSub struct {
 	notBefore clock.Instant // the answer is held back until then: see transformPool.holdAnswer
 }
 
-// taskKeep is how many partitions a task may have had to keep its arrays for the next request:
-// one of a million would hold hundreds of megabytes for ever.
-const taskKeep = 16 << 10
-
 // produceTable is a core's Produce requests.
 type produceTable struct {
-	free *produceTask
-	hold []*produceSub // wait until storage admits them; in order
+	spare spare.Sized[produceTask]
+	hold  []*produceSub // wait until storage admits them; in order
 	// A core's producers are not read while requests of its own are held, on whichever core. If only the owner's were
 	// left unread, those of the others would keep its hold filled, and it would never read again.
 	heldOf []int // by home core: how many of hold
@@ -102,19 +99,20 @@ type produceTable struct {
 	fence  func(c *Core)
 }
 
-func (b *produceTable) init(cores int) { b.heldOf = make([]int, cores) }
+func (b *produceTable) init(c *Config) {
+	b.heldOf, b.spare.Most = make([]int, c.Cores), c.mostPartitions()
+}
 
-func (b *produceTable) take(cores, home int) *produceTask {
-	t := b.free
-	if t == nil {
-		t = &produceTask{subs: make([]produceSub, cores)}
+func (b *produceTable) take(c *Core, rq *hot.ProduceRequest) *produceTask {
+	width := max(rq.Partitions, rq.Topics, rq.NameBytes/nameBytes)
+	t := b.spare.Get(width)
+	if t.subs == nil {
+		t.subs = make([]produceSub, c.cores())
 		for i := range t.subs {
-			t.subs[i] = produceSub{task: t, home: home, core: i}
+			t.subs[i] = produceSub{task: t, home: c.id, core: i}
 		}
-	} else {
-		b.free = t.next
 	}
-	t.next, t.rx, t.pending, t.waits, t.notBefore = nil, nil, 0, false, 0
+	t.width, t.rx, t.pending, t.waits, t.notBefore = width, nil, 0, false, 0
 	t.names, t.txn, t.topics, t.parts = t.names[:0], t.txn[:0], t.topics[:0], t.parts[:0]
 	for i := range t.subs {
 		s := &t.subs[i]
@@ -126,10 +124,7 @@ func (b *produceTable) take(cores, home int) *produceTask {
 func (b *produceTable) put(c *Core, t *produceTask) {
 	clear(t.parts)
 	clear(t.topics)
-	if cap(t.parts) > taskKeep || cap(t.topics) > taskKeep || cap(t.names) > 4*taskKeep {
-		t.parts, t.topics, t.names = nil, nil, nil
-	}
-	t.next, b.free = b.free, t
+	b.spare.Put(t, t.width)
 	b.end(c, t.age)
 }
 

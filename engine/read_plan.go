@@ -15,6 +15,7 @@ type readPlan struct {
 	reader    reader
 	subs      []*readSub   // by core; made when first needed
 	order     []readRef    // in which their reads were named
+	width     int          // how many partitions its reader may name
 	asked     int          // bytes, by the limits of those
 	behind    int          // see allot
 	watches   *coreWatches // of its connection, or nil
@@ -63,6 +64,7 @@ type readSub struct {
 	idle       *idleWatch // in place of a plan: nothing is read
 	home       int
 	core       int
+	width      int // of the plan that it was taken for
 	reads      []partitionRead
 	extents    []segment.Extent
 	aborted    []segment.Abort
@@ -220,7 +222,7 @@ func (p *readPlan) moved() bool {
 }
 
 // park waits for more. What was read is given back: it is read again, with what has come,
-// and waiting holds no memory.
+// and waiting holds no records.
 func (b *readTable) park(c *Core, p *readPlan) {
 	p.state = planParked
 	b.parked++
@@ -270,6 +272,7 @@ func (b *readTable) resume(c *Core) {
 			b.goOn(c, p)
 		}
 	}
+	clear(b.woken)
 	b.woken = b.woken[:0]
 }
 

@@ -14,8 +14,6 @@ import (
 const (
 	// mostWatched partitions bound what a core takes for such watches, to 25 MB. A watch itself counts as watchWeight.
 	mostWatched, watchWeight = 128 << 10, 2
-	// spareSubs are kept for the next plans.
-	spareSubs = 256
 	// matchTries for each partition find them in any order among a few dozen, and in a rotated one among any number.
 	matchTries = 32
 )
@@ -42,25 +40,23 @@ type coreWatch struct {
 
 // watchTable is the parts of a core that no plan has.
 type watchTable struct {
-	spare   spare.Structs[readSub]
+	spare   spare.Sized[readSub]
 	watched int
 }
 
 // take is a plan's part for a core, without partitions.
 func (b *watchTable) take(c *Core, p *readPlan, core int) *readSub {
-	s := b.spare.Get()
+	s := b.spare.Get(p.width)
 	s.plan, s.home, s.core, s.reads = p, c.id, core, s.reads[:0]
-	s.lent, s.bytes, s.moved = false, 0, false
+	s.width, s.lent, s.bytes, s.moved = p.width, false, 0, false
 	p.subs[core] = s
 	return s
 }
 
 // free takes a watch of which its owner will say no more.
 func (b *watchTable) free(s *readSub) {
-	if len(b.spare) < spareSubs && cap(s.reads) <= taskKeep {
-		clear(s.reads)
-		b.spare.Put(s)
-	}
+	clear(s.reads)
+	b.spare.Put(s, s.width)
 }
 
 func (s *readSub) weight() int { return cap(s.reads) + watchWeight }

@@ -111,10 +111,6 @@ func (c *Core) comingFree() (n int) {
 // what is counted for ever lets a later client have less.
 func (s *SimBroker) Left() string {
 	for _, c := range s.b.cores {
-		free := c.comingFree()
-		for t := c.fetches.free; t != nil; t = t.next {
-			free++
-		}
 		conns, _ := c.net.Counted()
 		for _, left := range []struct {
 			what string
@@ -125,7 +121,7 @@ func (s *SimBroker) Left() string {
 			{"transforms", c.transforms.bytes + c.transforms.running()}, {"replies of groups", c.groups.Owed()},
 			{"replies of transactions", c.txns.Owed()}, {"replies of share states", c.shares.Owed()},
 			{"share sessions", c.shares.sessions.Len()}, {"share fetches parked", c.shares.parked.Len()},
-			{"fetch tasks", c.fetches.made - free}, {"watches of idle partitions", c.fetches.idle.used},
+			{"fetch tasks", c.fetches.used - c.comingFree()}, {"watches of idle partitions", c.fetches.idle.used},
 			{"partitions watched on other cores", c.reads.watches.watched},
 		} {
 			if left.n != 0 {

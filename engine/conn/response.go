@@ -84,9 +84,6 @@ func (s *Set) Find(to Ref) *Conn {
 	return nil
 }
 
-// Sole says that no more than one response of the connection is not out.
-func (cn *Conn) Sole() bool { return cn.due.count() <= 1 }
-
 // Attach names the task of a response: Released tells when it is out, or its client is gone.
 func (s *Set) Attach(to Ref, task any) { s.get(to.slot, to.gen).due.at(to.seq).task = task }
 

@@ -39,7 +39,7 @@ type Options struct {
 }
 
 // Defaults of Options: Kafka's. It has no limit of partitions; ours bounds the memory of
-// all cores' sessions to about 250 MB.
+// a core's sessions to about 250 MB.
 const (
 	DefaultSlots         = 1000
 	DefaultEvictAfter    = 120 * time.Second

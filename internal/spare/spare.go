@@ -13,7 +13,7 @@ func (s *Structs[T]) Get() *T {
 		return new(T)
 	}
 	v := (*s)[n-1]
-	*s = (*s)[:n-1]
+	(*s)[n-1], *s = nil, (*s)[:n-1]
 	return v
 }
 

@@ -48,3 +48,28 @@ func TestStructs(t *testing.T) {
 		t.Fatal("not the one that was given back, or twice")
 	}
 }
+
+func TestSized(t *testing.T) {
+	s := Sized[int]{Most: 2048}
+	put := func(sizes ...int) {
+		for _, size := range sizes {
+			s.Put(&size, size)
+		}
+	}
+	get := func(size, want int) {
+		t.Helper()
+		if got := *s.Get(size); got != want {
+			t.Errorf("for %d one that served %d, want %d", size, got, want)
+		}
+	}
+	put(1, 100, 1000, Largest+1)
+	get(Largest+1, 0)
+	get(512, 0)
+	get(513, 1000)
+	put(1000, 1001, 1002) // the second takes the place of 100, the third has none
+	get(100, 0)
+	get(1000, 1001)
+	get(1000, 1000)
+	get(1000, 0)
+	get(0, 1)
+}

@@ -179,7 +179,7 @@ func dialNarrow(t *testing.T, addr string) net.Conn {
 	return c
 }
 
-// askTogether wants answers of so many bytes at least.
+// askTogether wants answers of so many bytes at least. Who is throttled asks again.
 func askTogether(t *testing.T, conns []*wire.Conn, req kmsg.Request, least int) {
 	for _, c := range conns {
 		if err := c.Send(req); err != nil {
@@ -190,7 +190,13 @@ func askTogether(t *testing.T, conns []*wire.Conn, req kmsg.Request, least int) 
 	var failed atomic.Int32
 	for _, c := range conns {
 		all.Go(func() {
-			if resp, err := c.Take(); err != nil || len(resp.AppendTo(nil)) < least {
+			resp, err := c.Take()
+			for err == nil && throttled(resp) {
+				if err = c.Send(req); err == nil {
+					resp, err = c.Take()
+				}
+			}
+			if err != nil || len(resp.AppendTo(nil)) < least {
 				failed.Add(1)
 			}
 		})
@@ -198,4 +204,9 @@ func askTogether(t *testing.T, conns []*wire.Conn, req kmsg.Request, least int) 
 	if all.Wait(); failed.Load() > 0 {
 		t.Errorf("%T: %d of %d are not answered", req, failed.Load(), len(conns))
 	}
+}
+
+func throttled(resp kmsg.Response) bool {
+	millis, _ := resp.(kmsg.ThrottleResponse).Throttle()
+	return millis > 0
 }
