@@ -6,6 +6,7 @@ import (
 
 	"millrace/internal/clock"
 	"millrace/internal/invariant"
+	"millrace/internal/spare"
 	"millrace/protocol"
 	"millrace/protocol/hot"
 )
@@ -19,10 +20,6 @@ const (
 // firstIDVersion is the first version of Fetch that names topics by id.
 const firstIDVersion = 13
 
-// pooled are the limits of the pools of transient sessions, some 12 MB each. Small requests do not take large
-// sessions, which would be as dear to empty as ever.
-var pooled = [...]struct{ sessions, partitions int }{{64, 1 << 10}, {4, 16 << 10}}
-
 // Limits of the names kept, 1 MB: after so many it begins anew.
 const (
 	internedNames = 4096
@@ -33,7 +30,7 @@ const (
 type Options struct {
 	Core, Cores   int
 	Slots         int           // max.incremental.fetch.session.cache.slots, this core's share
-	MaxPartitions int           // cached partitions of all sessions together
+	MaxPartitions int           // cached partitions of all sessions together; as many are kept for later ones
 	EvictAfter    time.Duration // min.incremental.fetch.session.eviction.ms
 	Seed          uint64
 }
@@ -62,7 +59,7 @@ type Cache struct {
 	partitions int
 	evictions  uint64
 	random     uint64
-	pools      [len(pooled)][]*session
+	spare      spare.Sized[session] // transient ones
 	names      map[string]string
 	topics     uint32          // that readDistinct has met
 	lastIn     [1 << 14]uint32 // by partition number: which of them had it last
@@ -74,7 +71,7 @@ func New(o Options) *Cache {
 	invariant.Checkf(o.Cores > 0 && o.Core >= 0 && o.Core < o.Cores, "session: core %d of %d",
 		o.Core, o.Cores)
 	return &Cache{o: o, sessions: make(map[int32]*session), random: o.Seed,
-		names: make(map[string]string)}
+		names: make(map[string]string), spare: spare.Sized[session]{Most: max(o.MaxPartitions, spare.Largest)}}
 }
 
 // Stats returns the figures.
@@ -160,29 +157,18 @@ func (c *Cache) End(t Ticket) {
 		return
 	}
 	invariant.Check(!s.free) // one End per Ticket
-	i := s.pool
-	if i == len(pooled) || len(c.pools[i]) == pooled[i].sessions {
+	if s.longNames {         // its spare partitions would keep them
 		return
 	}
 	s.reset()
 	s.free = true
-	c.pools[i] = append(c.pools[i], s)
+	c.spare.Put(s, s.width)
 }
 
 // transient returns an empty session for so many partitions that is not in the cache.
 func (c *Cache) transient(byID bool, partitions int) *session {
-	i := 0
-	for i < len(pooled) && partitions > pooled[i].partitions {
-		i++
-	}
-	var s *session
-	if i < len(pooled) && len(c.pools[i]) > 0 {
-		n := len(c.pools[i]) - 1
-		s, c.pools[i][n], c.pools[i] = c.pools[i][n], nil, c.pools[i][:n]
-	} else {
-		s = new(session)
-	}
-	s.byID, s.pool, s.free = byID, i, false
+	s := c.spare.Get(partitions)
+	s.byID, s.width, s.free = byID, partitions, false
 	return s
 }
 
@@ -197,18 +183,23 @@ func (c *Cache) read(s *session, q *hot.FetchRequest) {
 // readDistinct is read for a request after which nobody looks a partition up: only topics are indexed. False: it
 // may name something twice.
 func (c *Cache) readDistinct(s *session, q *hot.FetchRequest) bool {
-	for q.NextTopic() {
-		if s.find(&q.Topic, 0) != nil {
-			return false
-		}
+	for split := false; q.NextTopic(); {
 		c.topics++
-		name, before := c.intern(q.Topic.Name), s.n
-		for q.NextPartition() {
-			last := &c.lastIn[uint(q.Partition.Index)%uint(len(c.lastIn))]
-			if *last == c.topics {
+		// Clients rotate their partitions, which leaves one topic in two parts.
+		if end := s.find(&q.Topic, 0); end != nil {
+			if split {
 				return false
 			}
-			*last = c.topics
+			split = true
+			for p := end; p != nil && p.Topic == end.Topic && p.TopicID == end.TopicID; p = p.prev {
+				c.meet(p.Want.Index)
+			}
+		}
+		name, before := c.intern(q.Topic.Name), s.n
+		for q.NextPartition() {
+			if c.meet(q.Partition.Index) {
+				return false
+			}
 			s.add(name, q.Topic.ID, &q.Partition)
 		}
 		if s.n > before {
@@ -216,6 +207,13 @@ func (c *Cache) readDistinct(s *session, q *hot.FetchRequest) bool {
 		}
 	}
 	return true
+}
+
+// meet notes a partition of the present topic, and says whether that may have had it before.
+func (c *Cache) meet(partition int32) (again bool) {
+	last := &c.lastIn[uint(partition)%uint(len(c.lastIn))]
+	again, *last = *last == c.topics, c.topics
+	return again
 }
 
 // intern keeps one copy of a topic's name for all sessions that know it.

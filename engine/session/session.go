@@ -49,8 +49,8 @@ type session struct {
 	byID       bool
 	longNames  bool // longer than any topic's: it is not cached
 	privileged bool // a follower's
-	free       bool // in a pool of transient sessions:
-	pool       int  // that one
+	free       bool // it is a spare one
+	width      int  // partitions that it was taken for
 
 	created, used clock.Instant
 	evictByAny    bool // as of the last use, as in Kafka
@@ -201,13 +201,10 @@ func (s *session) settle() {
 func (s *session) reset() {
 	clear(s.names)
 	clear(s.ids)
-	for p := s.first; p != nil; {
-		next := p.next
-		*p = Partition{next: s.spare}
-		s.spare = p
-		p = next
+	if s.first != nil { // in one step: answers of others wait for it
+		s.last.next, s.spare = s.spare, s.first
 	}
-	*s = session{names: s.names, ids: s.ids, spare: s.spare, byID: s.byID, pool: s.pool}
+	*s = session{names: s.names, ids: s.ids, spare: s.spare, byID: s.byID, width: s.width}
 }
 
 // Ticket is one Fetch request under way. Hand it to End when the answer is made.

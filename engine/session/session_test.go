@@ -346,6 +346,16 @@ func TestDuplicatePartitionsAreOne(t *testing.T) {
 	x.c.End(b)
 	x.same(x.order(x.must(request{epoch: Final, want: []string{"a-1@1", "b-1@0", "a-1@2"}})), "a-1@2", "b-1@0")
 	x.same(x.order(x.must(request{epoch: Final, want: []string{"a-1@1", "a-16385@2"}})), "a-1@1", "a-16385@2")
+	thrice := []string{"a-1@1", "b-1@0", "a-2@1", "c-1@0", "a-1@2"}
+	x.same(x.order(x.must(request{epoch: Final, want: thrice})), "a-1@2", "b-1@0", "a-2@1", "c-1@0")
+}
+
+func TestRotatedPartitionsAreNotIndexed(t *testing.T) {
+	x, want := newTester(t, options()), []string{"a-2@0", "a-3@0", "b-0@0", "b-1@0", "a-0@0", "a-1@0"}
+	a := x.must(request{epoch: Final, want: want})
+	if x.same(x.order(a), want...); len(a.s.names) != 2 {
+		t.Errorf("%d entries for two topics", len(a.s.names))
+	}
 }
 
 func TestLongNamesAreNotCached(t *testing.T) {
