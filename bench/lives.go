@@ -66,6 +66,7 @@ func (b *brokers) partitionLoads() []*record.Load {
 		b.followed("sparse", "200 messages/s over 3 000 partitions, fetched in a session"),
 		b.followed("sparse-full", "200 messages/s over 3 000 partitions, fetched without a session"),
 		b.followed("all-cores", "1 000 messages/s over 64 partitions, one consumer"),
+		b.followed("fleet", "5 messages/s over 2 000 partitions, 40 consumers of all without sessions"), b.mixed(),
 		b.followed("min-bytes", "4 000 messages/s over 128 partitions, four consumers that wait for 256 KiB"),
 		b.followed("share-sparse", "200 messages/s over 200 partitions, a share group of one"),
 		b.followed("share-members", "1 000 messages/s in one partition, a share group of 100"),

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -213,6 +214,25 @@ func (b *brokers) followed(name, title string) *record.Load {
 	})
 	return alone(0, name, title, "bin/loadgen run bench/scenarios/"+shortFile+" --only "+name, both, measure,
 		goal(record.Cores), goal(record.EndToEnd50), goal(record.EndToEnd99))
+}
+
+// mixed: consumers of one partition each beside one of thousands, after both have run alone.
+func (b *brokers) mixed() *record.Load {
+	const narrow, wide = "narrow", "sparse-full"
+	measure := b.afresh("mixed", func(ctx context.Context, p *phases, _ *record.Load) (*record.Sample, error) {
+		for _, name := range []string{narrow, wide} {
+			if _, err := p.run(ctx, name); err != nil {
+				return nil, err
+			}
+		}
+		beside := make(chan error, 1)
+		go func() { beside <- failure(p.c.LoadAt(ctx, p.n, shortFile, wide)) }()
+		s, err := p.c.LoadAt(ctx, p.n, shortFile, narrow)
+		return s, errors.Join(failure(s, err), <-beside)
+	})
+	return alone(0, "mixed", "1 000 consumers of one partition each, beside one of 3 000",
+		"bin/loadgen run bench/scenarios/"+shortFile+" --only "+narrow+","+wide, both, measure,
+		goal(record.Resident), goal(record.Cores), goal(record.EndToEnd99))
 }
 
 // passes make the sample of a load that reads, three times.

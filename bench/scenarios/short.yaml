@@ -64,6 +64,11 @@ loads:
   - {name: sparse-full, mode: e2e, topic: sparse, create: true, partitions: 3000, rate: 200, warmup: 5s, duration: 10s}
   # With MILLRACE_ARGS='--cores 16': one that reads from all cores, of which one has news at a time.
   - {name: all-cores, mode: e2e, topic: spanned, create: true, partitions: 64, rate: 1000, warmup: 5s, duration: 10s}
+  # Many of those without sessions; and many of one partition each, for beside sparse-full.
+  - {name: fleet, mode: e2e, topic: fleet, create: true, topics: 40, partitions: 50, groups: 40, rate: 5, warmup: 5s,
+     duration: 10s}
+  - {name: narrow, mode: e2e, topic: narrow, create: true, partitions: 1000, consumers: 1000, rate: 1000, warmup: 5s,
+     duration: 10s}
   # Consumers that wait for large answers.
   - {name: min-bytes, mode: e2e, topic: waited, create: true, partitions: 128, connections: 4, rate: 4000, groups: 4,
      fetch-min-bytes: 256KiB, warmup: 5s, duration: 10s}
