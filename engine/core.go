@@ -138,6 +138,7 @@ func (c *Core) Step(in *Input, out *Output) {
 	c.timers.expire(c)
 	c.shares.expire(c)
 	c.settle()
+	c.reads.resumeWide(c)
 	c.reads.resume(c) // before storage, which may have to read for them
 	c.feed()
 	c.storage()
@@ -175,6 +176,9 @@ func (c *Core) alert() { c.alertUntil = c.now.Mono + alertFor }
 
 // wakes is when the core has something to do that no completion tells.
 func (c *Core) wakes() clock.Instant {
+	if c.reads.wokenWide.Len() > 0 {
+		return c.now.Mono
+	}
 	next := min(c.timers.next(), c.net.Wakes(), c.partitions.wakes(c.now.Mono), c.shares.parked.Next(),
 		c.peers.Wakes(), c.replicas.Wakes(), c.reads.unblocks(c))
 	if c.groups.Waits() || c.txns.Waits() || c.shares.Waits() {

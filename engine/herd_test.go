@@ -131,6 +131,22 @@ func TestHerdOfWideFetches(t *testing.T) {
 	}
 }
 
+// Wide fetches that are due together are answered turn by turn, and a narrow one does not wait for them.
+func TestWideFetchesTakeTurns(t *testing.T) {
+	r := herdRig(t)
+	wide := r.herd(10, fetchOfMany("wide", herdPartitions, 100))
+	narrow := r.herd(1, fetchOfMany("wide", 1, 101))
+	r.now.Mono = r.now.Mono.Add(time.Second)
+	if r.turn(0); r.cores[0].reads.parked != 9 || r.ends[narrow.fds[0]].send == nil {
+		t.Fatalf("%d wait after one turn", r.cores[0].reads.parked)
+	}
+	r.take(narrow.fds[0], 1<<30)
+	if r.run(); r.cores[0].reads.parked != 0 {
+		t.Fatalf("the core sleeps while %d are due", r.cores[0].reads.parked)
+	}
+	wide.read()
+}
+
 // Beyond the limit wide fetches are throttled, and narrow ones are not. Neither long waits nor answers that are never
 // read keep it so.
 func TestWideFetchesAreBounded(t *testing.T) {

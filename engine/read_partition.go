@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"millrace/internal/clock"
+	"millrace/internal/queue"
 	"millrace/protocol"
 	"millrace/replication"
 	"millrace/segment"
@@ -11,9 +12,10 @@ import (
 
 // readTable is a core's side of all plans: what is read here, for its own and for other cores.
 type readTable struct {
-	pinned     int           // bytes of the buffers that readers hold, whole: none is free before they let go
-	parked     int           // plans of this core's own that wait
-	woken      []*readPlan   // of those
+	pinned     int         // bytes of the buffers that readers hold, whole: none is free before they let go
+	parked     int         // plans of this core's own that wait
+	woken      []*readPlan // of those
+	wokenWide  queue.Queue[*readPlan]
 	pinBlocked []*partition  // with reads that got nothing, because readers hold too much
 	unblocked  clock.Instant // when those were last read again
 	watches    watchTable

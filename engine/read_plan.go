@@ -258,7 +258,11 @@ func (b *readTable) widen(p *readPlan) {
 }
 
 func (b *readTable) resumeSoon(p *readPlan) {
-	if p.state == planParked && !p.again && !p.widened {
+	switch {
+	case p.state != planParked || p.again || p.widened:
+	case len(p.order) >= wideFrom:
+		b.wokenWide.Push(p)
+	default:
 		b.woken = append(b.woken, p)
 	}
 }
@@ -267,16 +271,43 @@ func (b *readTable) resumeSoon(p *readPlan) {
 // would answer without the others, or read all for each.
 func (b *readTable) resume(c *Core) {
 	for i := 0; i < len(b.woken); i++ {
-		if p := b.woken[i]; p.state == planParked && (p.again || p.widened) {
-			b.parked--
-			b.goOn(c, p)
-		}
+		b.resumeOne(c, b.woken[i])
 	}
 	clear(b.woken)
 	b.woken = b.woken[:0]
 }
 
-// expired is the deadline of a plan.
+// turnPartitions are read for woken wide plans in a turn, and the plan that exceeds that: some 0.3 ms.
+const turnPartitions = 1024
+
+// resumeWide is resume for the first of the wide ones. One record may wake hundreds: in one turn, nothing would be
+// sent to anybody until the last was read.
+func (b *readTable) resumeWide(c *Core) {
+	for n := 0; n < turnPartitions && b.wokenWide.Len() > 0; {
+		p := b.wokenWide.Pop()
+		n += len(p.order)
+		b.resumeOne(c, p)
+	}
+}
+
+func (b *readTable) resumeOne(c *Core, p *readPlan) {
+	if p.state == planParked && (p.again || p.widened) {
+		b.parked--
+		b.goOn(c, p)
+	}
+}
+
+// due is the deadline of a plan.
+func (b *readTable) due(c *Core, p *readPlan) {
+	if p.state == planParked && len(p.order) >= wideFrom {
+		p.late = true
+		b.notified(p)
+		return
+	}
+	b.expired(c, p)
+}
+
+// expired has a plan answered with what there is now.
 func (b *readTable) expired(c *Core, p *readPlan) {
 	switch p.state {
 	case planParked:

@@ -20,7 +20,7 @@ func (t *timers) after(at clock.Instant, fn func(c *Core)) { t.calls.Push(at, fn
 // first: nothing can keep a turn from ending.
 func (t *timers) expire(c *Core) {
 	for n := t.deadlines.Len(); n > 0 && t.deadlines.Next() <= c.now.Mono; n-- {
-		c.reads.expired(c, t.deadlines.Pop())
+		c.reads.due(c, t.deadlines.Pop())
 	}
 	for n := t.calls.Len(); n > 0 && t.calls.Next() <= c.now.Mono; n-- {
 		t.calls.Pop()(c)
