@@ -186,16 +186,40 @@ func TestColdFetchReadsWhatItAnswers(t *testing.T) {
 
 // What is read ahead for one of many partitions would be gone before its next turn.
 func TestColdFetchOfManyReadsNotAhead(t *testing.T) {
+	t.Run("Fetch", func(t *testing.T) {
+		readsNotAhead(t, func(r *rig, parts, most int) int {
+			_, sum := sizes(t, r.ask(r.connect(0), coldFetch(int32(parts), 0, int32(most), 1<<20)), 0)
+			return sum
+		})
+	})
+	t.Run("ShareFetch", func(t *testing.T) {
+		readsNotAhead(t, func(r *rig, parts, most int) (sum int) {
+			var all []int32
+			for i := range int32(parts) {
+				all = append(all, i)
+			}
+			m := newShareClient(r, 0, "a", r.cores[0].topics.byName["t"].meta.ID)
+			req := m.request(500, all...)
+			req.MaxBytes = int32(most)
+			for _, p := range r.ask(m.fd, req).(*kmsg.ShareFetchResponse).Topics[0].Partitions {
+				sum += len(p.Records)
+			}
+			return sum
+		})
+	})
+}
+
+func readsNotAhead(t *testing.T, fetch func(r *rig, parts, most int) (bytes int)) {
 	const parts, each = 80, 64 << 10
 	r := newRig(t, 1)
-	r.create("t", parts)
+	r.beginShares(r.create("t", parts), parts)
 	fd := r.connect(0)
 	for i := range 16 * parts {
 		v := records(1, strings.Repeat(fmt.Sprint(i/parts, " ", i%parts, " "), each)[:each])
 		r.ask(fd, produceRequest("t", int32(i%parts), v))
 	}
 	r.now.Mono += 1_000_000_000
-	_, sum := sizes(t, r.ask(fd, coldFetch(parts, 0, 5*each/2, 1<<20)), 0)
+	sum := fetch(r, parts, 5*each/2)
 	if read := int(r.cores[0].shard.Stats().ColdBytes); sum < each || read < sum || read > 4*each {
 		t.Errorf("%d bytes were read for an answer of %d", read, sum)
 	}
