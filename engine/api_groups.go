@@ -50,6 +50,7 @@ func instanceVerdicts(resp kmsg.Response, _ bool) (found []*protocol.Code) {
 }
 
 func (c *Core) joinGroup(rq *request.Request, req *kmsg.JoinGroupRequest) {
+	rq.Forget()
 	cl := group.Client{ID: rq.ClientID, Host: "/" + rq.Host}
 	toGroup(c, rq, req.Group, req, func(g *group.Coordinator, now clock.Now, tok group.Token,
 		req *kmsg.JoinGroupRequest, out *group.Effects) {
@@ -58,6 +59,7 @@ func (c *Core) joinGroup(rq *request.Request, req *kmsg.JoinGroupRequest) {
 }
 
 func (c *Core) syncGroup(rq *request.Request, req *kmsg.SyncGroupRequest) {
+	rq.Forget()
 	toGroup(c, rq, req.Group, req, (*group.Coordinator).Sync)
 }
 

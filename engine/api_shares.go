@@ -35,8 +35,10 @@ func shareCaller(group, member *string) (k share.SessionKey, ok bool) {
 
 // shareFetch serves ShareFetch: the records that nobody has, and acknowledgements on the way.
 func (c *Core) shareFetch(rq *request.Request, req *kmsg.ShareFetchRequest) {
+	rq.Forget()
 	t := &shareFetch{
-		rq: rq, req: req, records: int(req.MaxRecords), bytes: int(min(req.MaxBytes, c.cfg.FetchMaxBytes)),
+		each: int(req.BatchSize), exact: req.ShareAcquireMode == 1, final: req.ShareSessionEpoch == share.Final,
+		rq: rq, records: int(req.MaxRecords), bytes: int(min(req.MaxBytes, c.cfg.FetchMaxBytes)),
 		deadline: c.now.Mono + clock.Instant(max(req.MaxWaitMillis, 0))*1_000_000,
 	}
 	t.bytes = min(t.bytes, int(c.pool.Budget()/partShare))
@@ -90,14 +92,14 @@ func (c *Core) shareFetch(rq *request.Request, req *kmsg.ShareFetchRequest) {
 	default:
 		t.turn = t.session.Turn(c.now.Mono)
 	}
-	t.begin(c, acks)
+	t.begin(c, acks, int(req.MinBytes))
 }
 
 // refuse answers with a code. Who may not have a session waits as long as others do for records.
 func (t *shareFetch) refuse(c *Core, code protocol.Code) {
 	t.session, t.code = nil, code
 	if code == protocol.ShareSessionLimitReached && t.deadline > c.now.Mono {
-		c.shares.parked.Push(t.deadline, t, &t.slot)
+		t.park(c)
 		return
 	}
 	t.read = true

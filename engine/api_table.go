@@ -27,7 +27,7 @@ var (
 	// Clients that commit without waiting would get one commit for each flush.
 	pipelined = conn.Rule{Served: true, Copied: true, Pipelined: true}
 	// What waits for other clients takes no part of what copies may have: they would wait for each
-	// other. The coordinator counts it.
+	// other. It keeps no copy (Request.Forget); what the coordinator takes from it, that counts.
 	together = conn.Rule{Served: true}
 )
 

@@ -8,7 +8,6 @@ import (
 	"millrace/engine/admin"
 	"millrace/engine/conn"
 	"millrace/engine/request"
-	"millrace/engine/share"
 	"millrace/protocol"
 	"millrace/protocol/hot"
 	"millrace/segment"
@@ -32,7 +31,7 @@ func (t *shareFetch) finish(c *Core) {
 			t.session.Waiting = nil
 		}
 		resp.AcquisitionLockTimeoutMillis = int32(c.shareSetOf(t.session.Group).Lock.Milliseconds())
-		if t.session.Over() || t.req.ShareSessionEpoch == share.Final {
+		if t.session.Over() || t.final {
 			c.endShareSession(t.session) // also what was acquired since its connection ended
 		}
 	}

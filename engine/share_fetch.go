@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/request"
@@ -15,7 +17,9 @@ import (
 // are read one after the other, so that the limits hold for all of them together.
 type shareFetch struct {
 	rq      *request.Request
-	req     *kmsg.ShareFetchRequest
+	each    int // see shareRead
+	exact   bool
+	final   bool // it ends its session
 	session *share.Session
 	turn    []*share.Fetched // nil: was denied
 	at      int              // in turn
@@ -69,7 +73,7 @@ func (r *shareRows) row(tp protocol.TopicPartition) *shareRow {
 }
 
 // begin has the acknowledgements stored and records read.
-func (t *shareFetch) begin(c *Core, acks []shareAcks) {
+func (t *shareFetch) begin(c *Core, acks []shareAcks, minBytes int) {
 	t.acks = len(acks)
 	for i := range acks {
 		a := &acks[i]
@@ -95,8 +99,8 @@ func (t *shareFetch) begin(c *Core, acks []shareAcks) {
 		t.finish(c)
 		return
 	}
-	if t.req.MinBytes > 1 {
-		t.least = min(int(t.req.MinBytes), t.bytes)
+	if minBytes > 1 {
+		t.least = min(minBytes, t.bytes)
 	}
 	for _, p := range t.turn {
 		if !p.Idle {
@@ -120,7 +124,7 @@ func (t *shareFetch) pass(c *Core) {
 		fetched.Idle = true // now: word that it is no more may overtake the result
 		r := &shareRead{
 			session: t.session.ID, group: t.session.Group, member: t.session.Member, among: t.active,
-			most: t.records, each: int(t.req.BatchSize), exact: t.req.ShareAcquireMode == 1, bytes: t.bytes,
+			most: t.records, each: t.each, exact: t.exact, bytes: t.bytes,
 			wait: shareWait{t.session, fetched, c.id}, lacking: t.least, lingers: t.acks > 0 || t.holds,
 		}
 		home, answered, inLoop := c.id, false, true
@@ -152,8 +156,20 @@ func (t *shareFetch) pass(c *Core) {
 		t.again = false
 		t.pass(c)
 	case t.slot == 0:
-		c.shares.parked.Push(t.deadline, t, &t.slot)
+		t.park(c)
 	}
+}
+
+// orphanCheck is how often a fetch that waits is looked at: its deadline may lie weeks ahead.
+const orphanCheck = time.Second
+
+func (t *shareFetch) park(c *Core) {
+	c.shares.parked.Push(min(t.deadline, c.now.Mono.Add(orphanCheck)), t, &t.slot)
+}
+
+// orphaned says that its client is gone, or that its session has gone on without it.
+func (t *shareFetch) orphaned() bool {
+	return t.rq.Conn() == nil || t.session != nil && (t.session.Over() || t.session.Waiting != t)
 }
 
 // next goes on by one partition. nil: that is not to be read.
@@ -217,7 +233,9 @@ func (s *shareTable) expire(c *Core) {
 	for s.parked.Next() <= c.now.Mono {
 		switch t := s.parked.Pop(); {
 		case t.reading:
-		case t.least > 0: // it takes what there is
+		case t.deadline > c.now.Mono && !t.orphaned():
+			t.park(c)
+		case t.least > 0 && !t.orphaned(): // it takes what there is
 			t.least = 0
 			t.pass(c)
 		default:

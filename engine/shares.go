@@ -21,7 +21,7 @@ type shareTable struct {
 	rules    *state.Coordinator
 	sessions share.Sessions
 	counted  int                    // of them in shared.shareSessions
-	parked   heap.Heap[*shareFetch] // until their deadlines
+	parked   heap.Heap[*shareFetch] // see shareFetch.park
 	counts   share.Counts           // of partitions that are gone
 	tidying  bool
 	batches  shareBatches

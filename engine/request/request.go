@@ -70,6 +70,9 @@ func (c *Core) Decode(f *conn.Frame) *Request {
 // Conn is the connection that it came by; nil when that is over.
 func (rq *Request) Conn() *conn.Conn { return rq.core.Net.Find(rq.to) }
 
+// Forget lets go of Message. That is for requests which wait for other clients: no share of the memory counts it.
+func (rq *Request) Forget() { rq.Message = nil }
+
 // Audit records an event of the request.
 func (rq *Request) Audit(e audit.Event) {
 	e.API = rq.Key.String()
