@@ -37,7 +37,7 @@ func (w *wideFetches) crowded() bool { return max(w.full, w.incremental) > w.mos
 // open makes the task of a request, with its session if it is admitted.
 func (b *fetchTable) open(c *Core, version int16, rq *hot.FetchRequest) *fetchTask {
 	width, count := rq.Partitions+rq.NameBytes/nameBytes, &b.wide.full
-	if rq.SessionEpoch != session.Initial && rq.SessionEpoch != session.Final {
+	if !session.IsFull(rq.SessionEpoch) {
 		count = &b.wide.incremental
 	} else if width >= wideFrom && *count > b.wide.most {
 		t := b.turnAway(c, protocol.None)

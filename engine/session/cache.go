@@ -17,6 +17,9 @@ const (
 	Final   int32 = -1 // a full request that wants none, and closes the one it names
 )
 
+// IsFull says whether a request of that epoch names all its partitions (KIP-227).
+func IsFull(epoch int32) bool { return epoch == Initial || epoch == Final }
+
 // firstIDVersion is the first version of Fetch that names topics by id.
 const firstIDVersion = 13
 
@@ -91,7 +94,7 @@ func (c *Cache) Open(now clock.Instant, version int16, q *hot.FetchRequest) (Tic
 	protocol.Code) {
 	q.Rewind()
 	byID := version >= firstIDVersion
-	if q.SessionEpoch == Initial || q.SessionEpoch == Final {
+	if IsFull(q.SessionEpoch) {
 		return c.openFull(now, byID, q), protocol.None
 	}
 	s := c.sessions[q.SessionID]
