@@ -128,6 +128,9 @@ func (s *SimBroker) Left() string {
 				return fmt.Sprintf("core %d: %d %s", c.id, left.n, left.what)
 			}
 		}
+		if w := c.fetches.wide; c.fetches.used == 0 && w.full|w.incremental != 0 {
+			return fmt.Sprintf("core %d: partitions of wide fetches: %+v", c.id, w)
+		}
 		if f := c.net.Figures(); f != (conn.Figures{}) || c.produces.held() {
 			return fmt.Sprintf("core %d: connections %+v, produces held: %v", c.id, f, c.produces.held())
 		}

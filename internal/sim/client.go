@@ -168,6 +168,25 @@ func (l *link) ask(req kmsg.Request, then func(kmsg.Response)) {
 	l.conn.Write(raw)
 }
 
+// turnedAway says that the answer to a full fetch is a throttle time alone (KIP-219).
+func turnedAway(r *kmsg.FetchResponse) bool {
+	return r.ErrorCode == 0 && len(r.Topics) == 0 && r.ThrottleMillis > 0
+}
+
+// fetch is ask for a request of fetchFrom, which is sent until it is not turned away.
+func (l *link) fetch(req *kmsg.FetchRequest, then func(*kmsg.FetchResponseTopicPartition)) {
+	l.ask(req, func(r kmsg.Response) {
+		resp := r.(*kmsg.FetchResponse)
+		if turnedAway(resp) {
+			l.b.w.Tally[Throttled]++
+			l.fetch(req, then)
+			return
+		}
+		l.b.check(len(resp.Topics) == 1, "fetch: %d topics, %v", len(resp.Topics), protocol.Code(resp.ErrorCode))
+		then(&resp.Topics[0].Partitions[0])
+	})
+}
+
 func (l *link) data(p []byte) {
 	if l.tls != nil {
 		plain, reply, err := l.tls.Open(p)

@@ -161,12 +161,7 @@ func (c *simChurn) read() {
 	part := b.rng.Int32N(c.parts)
 	req := fetchFrom(c.id, part, c.at[part], 1<<20)
 	req.MaxWaitMillis = 0
-	c.link.ask(req, func(r kmsg.Response) {
-		resp := r.(*kmsg.FetchResponse)
-		if c.gone(protocol.Code(resp.ErrorCode)) {
-			return
-		}
-		got := resp.Topics[0].Partitions[0]
+	c.link.fetch(req, func(got *kmsg.FetchResponseTopicPartition) {
 		if c.gone(protocol.Code(got.ErrorCode)) {
 			return
 		}

@@ -141,8 +141,7 @@ func (g *simGreedy) fetch(p *dataPart) {
 	at := r.Int64N(p.end + 1)
 	req := fetchFrom(p.topic.id, p.index, at, 1+r.Int32N(400_000))
 	req.MaxWaitMillis, req.MinBytes = r.Int32N(100), r.Int32N(3)*r.Int32N(2000)
-	g.link.ask(req, func(resp kmsg.Response) {
-		got := &resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+	g.link.fetch(req, func(got *kmsg.FetchResponseTopicPartition) {
 		if code := protocol.Code(got.ErrorCode); !b.excused(code) {
 			b.check(code == protocol.None, "%v: fetch of a greedy client at %d: %v", p, at, code)
 			b.records(p, at, got)

@@ -106,8 +106,7 @@ func (g *simGuest) write(t *dataTopic, from int) {
 func (g *simGuest) read(t *dataTopic, from int) {
 	req := fetchFrom(t.id, 0, g.at[t], 1<<20)
 	req.MinBytes, req.MaxWaitMillis = pick[int32](g.b, 1, 500), 40
-	g.link.ask(req, func(r kmsg.Response) {
-		p := &r.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+	g.link.fetch(req, func(p *kmsg.FetchResponseTopicPartition) {
 		for rest := p.RecordBatches; len(rest) > 0; {
 			v := batch.View(rest[:batch.LogOverhead+int(binary.BigEndian.Uint32(rest[8:]))])
 			sent := g.sent[binary.BigEndian.Uint32(v[len(v)-5:])]

@@ -231,8 +231,7 @@ func (k *simKeyed) read(p *keyedPart) {
 	b := k.b
 	req := fetchFrom(k.topic.id, p.index, k.at[p.index], int32(1+b.rng.IntN(50_000)))
 	req.MaxWaitMillis, req.MinBytes = 5, 1
-	k.link.ask(req, func(r kmsg.Response) {
-		got := &r.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+	k.link.fetch(req, func(got *kmsg.FetchResponseTopicPartition) {
 		code := protocol.Code(got.ErrorCode)
 		if b.excused(code) {
 			k.done()

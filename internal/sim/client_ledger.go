@@ -51,8 +51,7 @@ func (a *simAuditor) next() {
 	if !a.all {
 		req.IsolationLevel = 1
 	}
-	a.link.ask(req, func(r kmsg.Response) {
-		got := &r.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+	a.link.fetch(req, func(got *kmsg.FetchResponseTopicPartition) {
 		if code := protocol.Code(got.ErrorCode); !b.excused(code) {
 			b.check(code == protocol.None, "%v: fetch at %d: %v", p, at, code)
 			a.read(p, at, got)

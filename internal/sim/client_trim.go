@@ -108,8 +108,7 @@ func (t *simTrimmer) produce(p *dataPart) {
 func (t *simTrimmer) read(p *dataPart) {
 	b := t.b
 	req := fetchFrom(t.topic.id, p.index, t.at[p], 1<<20)
-	t.link.ask(req, func(r kmsg.Response) {
-		got := &r.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+	t.link.fetch(req, func(got *kmsg.FetchResponseTopicPartition) {
 		code := protocol.Code(got.ErrorCode)
 		if code == protocol.OffsetOutOfRange && t.at[p] < t.asked[p] {
 			t.earliest(p)

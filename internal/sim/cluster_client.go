@@ -85,7 +85,7 @@ func (k *clusterClient) fetch(n *node, p *modelPart, at int64, each func(r *batc
 	req := fetchFrom(p.tp.Topic, p.tp.Partition, at, 64<<10)
 	req.Version, req.IsolationLevel, req.MinBytes, req.MaxWaitMillis = 16, 1, 1, 50
 	k.ask(n, req, func(r kmsg.Response) {
-		if r == nil {
+		if r == nil || turnedAway(r.(*kmsg.FetchResponse)) {
 			then(at, 0, protocol.NetworkException)
 			return
 		}

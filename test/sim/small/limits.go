@@ -10,6 +10,7 @@ var limits = map[string]string{
 	"engine/conn/wide.go":                 "wideFrame=128 wideBytes=1<<10",
 	"engine/coord/load.go":                "savedPiece=512",
 	"engine/coord/snapshots.go":           "snapshotEach=4<<10",
+	"engine/fetch_bounds.go":              "partitionMemory=2<<20",
 	"engine/fetch_idle.go":                "wideFrom=1 idleAfter=1 watchSize=2 mostWatches=8",
 	"engine/group/api.go":                 "expireGroups=1 expireRecords=2",
 	"engine/group/assign/assign.go":       "heavy=4",
