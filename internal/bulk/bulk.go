@@ -8,10 +8,7 @@ import (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // CRC carries a CRC-32C (RFC 3720, B.4) on over b; that of nothing is 0.
-func CRC(sum uint32, b []byte) uint32 {
-	sum, done := crcBlocks(sum, b)
-	return crc32.Update(sum, castagnoli, b[done:])
-}
+func CRC(sum uint32, b []byte) uint32 { return crc(sum, b) }
 
 // Copy is copy to memory that was not used of late, and that does not overlap the source. The caller sees the
 // bytes at once, other threads and devices after its next Fence.

@@ -10,6 +10,7 @@ import (
 const (
 	block     = 128 // bytes of a round of either loop
 	line      = 64  // of a cache
+	wordsMost = 512
 	foldLeast = 2 << 10
 	copyLeast = 2 << 10
 )
@@ -33,16 +34,19 @@ func power(n int) uint64 {
 	return p
 }
 
-// crcBlocks sums the first n bytes. It reads in one stream, where hash/crc32 has three that prefetchers lose.
-func crcBlocks(sum uint32, b []byte) (_ uint32, n int) {
-	if !folds || len(b) < foldLeast {
-		return sum, 0
+// crc reads long inputs in one stream, where hash/crc32 has three that prefetchers lose. For short ones that package
+// takes longer to dispatch and to align than to sum.
+func crc(sum uint32, b []byte) uint32 {
+	n := len(b) &^ (block - 1)
+	switch {
+	case !folds || len(b) > wordsMost && len(b) < foldLeast:
+		return crc32.Update(sum, castagnoli, b)
+	case len(b) <= wordsMost:
+		return ^words(^sum, b)
+	case foldsWide:
+		return ^words(fold(^sum, &b[0], n, &factors), b[n:])
 	}
-	n = len(b) &^ (block - 1)
-	if !foldsWide {
-		return ^foldNarrow(^sum, &b[0], n, &factors), n
-	}
-	return ^fold(^sum, &b[0], n, &factors), n
+	return ^words(foldNarrow(^sum, &b[0], n, &factors), b[n:])
 }
 
 // copyBlocks copies the first bytes past the caches, so that what they replace is not read first.
@@ -72,6 +76,11 @@ func ask(p unsafe.Pointer, n uintptr) {
 
 // extendedFeatures is ECX of CPUID's leaf 7.
 func extendedFeatures() uint32
+
+// words sums eight bytes at a time, wherever they lie.
+//
+//go:noescape
+func words(state uint32, b []byte) uint32
 
 // fold takes two whole blocks or more.
 //

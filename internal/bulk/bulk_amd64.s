@@ -140,3 +140,37 @@ next:
 	SUBQ $64, CX
 	JG   next
 	RET
+
+TEXT ·words(SB), NOSPLIT, $0-36
+	MOVL state+0(FP), AX
+	MOVQ b_base+8(FP), SI
+	MOVQ b_len+16(FP), CX
+	SUBQ $8, CX // which leaves its last three bits as they are
+	JL   four
+
+eight:
+	CRC32Q (SI), AX
+	ADDQ   $8, SI
+	SUBQ   $8, CX
+	JGE    eight
+
+four:
+	TESTB  $4, CX
+	JZ     two
+	CRC32L (SI), AX
+	ADDQ   $4, SI
+
+two:
+	TESTB  $2, CX
+	JZ     one
+	CRC32W (SI), AX
+	ADDQ   $2, SI
+
+one:
+	TESTB  $1, CX
+	JZ     done
+	CRC32B (SI), AX
+
+done:
+	MOVL AX, ret+32(FP)
+	RET

@@ -2,9 +2,12 @@
 
 package bulk
 
-import "unsafe"
+import (
+	"hash/crc32"
+	"unsafe"
+)
 
-func crcBlocks(sum uint32, _ []byte) (uint32, int) { return sum, 0 }
+func crc(sum uint32, b []byte) uint32 { return crc32.Update(sum, castagnoli, b) }
 
 func copyBlocks(_, _ []byte) int { return 0 }
 

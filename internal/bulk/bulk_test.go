@@ -70,7 +70,9 @@ func TestFaults(t *testing.T) {
 	if err := unix.Mprotect(mem[size:], unix.PROT_NONE); err != nil {
 		t.Fatal(err)
 	}
-	CRC(0, mem[:size])
+	for n := range 4096 {
+		CRC(0, mem[size-n:size])
+	}
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if _, fault := recover().(interface{ Addr() uintptr }); !fault {
@@ -109,7 +111,7 @@ func Benchmark(b *testing.B) {
 		{"Copy", func(p []byte) { Copy(p, src) }}, {"copy", func(p []byte) { copy(p, src) }},
 	} {
 		for _, round := range []int{len(src), len(all)} {
-			for _, n := range []int{2100, 7000, 16500, len(src)} {
+			for _, n := range []int{21, 149, 500, 2100, 7000, 16500, len(src)} {
 				b.Run(fmt.Sprintf("%s/%dB-of-%dKiB", way.name, n, round>>10), func(b *testing.B) {
 					b.SetBytes(int64(n))
 					for i := 0; b.Loop(); i++ {

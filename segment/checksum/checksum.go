@@ -2,8 +2,8 @@ package checksum
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 
+	"millrace/internal/bulk"
 	"millrace/protocol"
 )
 
@@ -17,8 +17,6 @@ const (
 	overhead = 12 // base offset and length, which length does not count
 	minBatch = 61
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // le is the byte order of every format of our own.
 var le = binary.LittleEndian
@@ -55,7 +53,7 @@ func (id ID) seed() seed {
 	copy(b, id.Topic[:])
 	le.PutUint32(b[16:], uint32(id.Partition))
 	le.PutUint64(b[20:], uint64(id.Base))
-	return seed(crc32.Checksum(b, castagnoli))
+	return seed(bulk.CRC(0, b))
 }
 
 // at starts a piece at a position. Two states that differ stay different over the same
@@ -69,7 +67,7 @@ func Begin(id ID, pos int64) Running { return id.seed().at(pos) }
 //
 //hot:noalloc
 func (r *Running) Batch(v []byte) {
-	r.Sum = crc32.Update(r.Sum, castagnoli, v[:HeadBytes])
+	r.Sum = bulk.CRC(r.Sum, v[:HeadBytes])
 }
 
 // Full says whether the piece is closed when the log ends at end.

@@ -1,10 +1,10 @@
 package checksum
 
 import (
-	"hash/crc32"
 	"math"
 	"sort"
 
+	"millrace/internal/bulk"
 	"millrace/internal/invariant"
 )
 
@@ -27,7 +27,7 @@ func Header(id ID) []byte {
 	copy(b[8:], id.Topic[:])
 	le.PutUint32(b[24:], uint32(id.Partition))
 	le.PutUint64(b[32:], uint64(id.Base))
-	le.PutUint32(b[44:], crc32.Checksum(b[:44], castagnoli))
+	le.PutUint32(b[44:], bulk.CRC(0, b[:44]))
 	return b
 }
 
@@ -52,7 +52,7 @@ func AppendEntries(b []byte, id ID, n int64, pieces []Piece) []byte {
 func entryCheck(seed uint32, n int64, entry []byte) uint32 {
 	var num [8]byte
 	le.PutUint64(num[:], uint64(n))
-	return crc32.Update(crc32.Update(seed, castagnoli, num[:]), castagnoli, entry[:12])
+	return bulk.CRC(bulk.CRC(seed, num[:]), entry[:12])
 }
 
 // Trailer is what a sealed segment's file ends with.
@@ -77,7 +77,7 @@ func AppendTrailer(b []byte, id ID, t *Trailer) []byte {
 	le.PutUint32(f[32:], t.IndexSum)
 	le.PutUint32(f[36:], t.TimesSum)
 	le.PutUint32(f[40:], t.AbortsSum)
-	le.PutUint32(f[44:], crc32.Update(headCRC(id), castagnoli, f[:44]))
+	le.PutUint32(f[44:], bulk.CRC(headCRC(id), f[:44]))
 	return append(b, f[:]...)
 }
 
@@ -135,7 +135,7 @@ func checkHeader(id ID, b []byte) string {
 		return "magic"
 	case le.Uint16(b[4:]) > version:
 		return "version"
-	case crc32.Checksum(b[:44], castagnoli) != le.Uint32(b[44:]):
+	case bulk.CRC(0, b[:44]) != le.Uint32(b[44:]):
 		return "header crc"
 	case string(b[:HeaderSize]) != string(want):
 		return "segment" // of another one
@@ -171,7 +171,7 @@ func ParseTrailer(id ID, b []byte, n int64) (t Trailer, rule string) {
 	switch {
 	case le.Uint32(f) != trailerMagic:
 		return t, "magic"
-	case le.Uint32(f[44:]) != crc32.Update(headCRC(id), castagnoli, f[:44]):
+	case le.Uint32(f[44:]) != bulk.CRC(headCRC(id), f[:44]):
 		return t, "trailer crc"
 	case int64(le.Uint32(f[4:])) != n:
 		return t, "entries"
@@ -235,4 +235,4 @@ func (t *Table) Extend(id ID, pieces []Piece) {
 func (t *Table) Bytes() int { return len(t.entries) }
 
 // Sum adds bytes to the checksum of an index file.
-func Sum(sum uint32, b []byte) uint32 { return crc32.Update(sum, castagnoli, b) }
+func Sum(sum uint32, b []byte) uint32 { return bulk.CRC(sum, b) }

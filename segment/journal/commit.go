@@ -3,10 +3,10 @@ package journal
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"syscall"
 
 	"millrace/internal/arena"
+	"millrace/internal/bulk"
 	"millrace/internal/clock"
 	"millrace/internal/invariant"
 	"millrace/internal/mutant"
@@ -57,7 +57,7 @@ func (b *commitBuf) add(n int, summed bool) {
 	if summed {
 		end += n
 	}
-	b.crc = crc32.Update(b.crc, castagnoli, b.mem[b.n:end])
+	b.crc = bulk.CRC(b.crc, b.mem[b.n:end])
 	b.n += entryHeaderSize + n
 }
 

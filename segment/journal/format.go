@@ -3,7 +3,6 @@ package journal
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 
 	"millrace/internal/bulk"
 	"millrace/protocol"
@@ -90,8 +89,6 @@ func (d Durability) String() string {
 	return "fsync"
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 var le = binary.LittleEndian
 
 // putFileHeader fills the first block of a journal file.
@@ -103,7 +100,7 @@ func putFileHeader(b []byte, dir [16]byte, number uint64, size int64, openEpoch 
 	le.PutUint64(b[24:], number)
 	le.PutUint64(b[32:], uint64(size))
 	le.PutUint64(b[40:], openEpoch)
-	le.PutUint32(b[fileHeaderSize-4:], crc32.Checksum(b[:fileHeaderSize-4], castagnoli))
+	le.PutUint32(b[fileHeaderSize-4:], bulk.CRC(0, b[:fileHeaderSize-4]))
 }
 
 // checkFileHeader says which rule the block breaks, "" for none.
@@ -113,7 +110,7 @@ func checkFileHeader(b []byte, dir [16]byte) string {
 		return "magic"
 	case le.Uint16(b[4:]) != formatVersion:
 		return "version"
-	case le.Uint32(b[fileHeaderSize-4:]) != crc32.Checksum(b[:fileHeaderSize-4], castagnoli):
+	case le.Uint32(b[fileHeaderSize-4:]) != bulk.CRC(0, b[:fileHeaderSize-4]):
 		return "crc"
 	case [16]byte(b[8:24]) != dir:
 		return "directory id"
@@ -159,7 +156,7 @@ func putHeader(b []byte, dir [16]byte, h *Header) {
 	le.PutUint32(b[60:], headCRC(b))
 }
 
-func headCRC(b []byte) uint32 { return crc32.Checksum(b[:60], castagnoli) }
+func headCRC(b []byte) uint32 { return bulk.CRC(0, b[:60]) }
 
 // parseHeader reads a header. False: these bytes are none of this directory.
 func parseHeader(b []byte, dir [16]byte) (h Header, ok bool) {
@@ -242,9 +239,9 @@ func (e *Entry) put(b, first []byte) {
 }
 
 func entryCRC(b, first []byte) uint32 {
-	c := crc32.Update(0, castagnoli, b[:4])
-	c = crc32.Update(c, castagnoli, b[8:entryHeaderSize])
-	return crc32.Update(c, castagnoli, first)
+	c := bulk.CRC(0, b[:4])
+	c = bulk.CRC(c, b[8:entryHeaderSize])
+	return bulk.CRC(c, first)
 }
 
 // checkBody says whether a commit is whole: every byte of it is what was written. b
@@ -261,7 +258,7 @@ func checkBody(h *Header, b []byte) bool {
 		default:
 			return true
 		}
-		sum = crc32.Update(sum, castagnoli, b[:entryHeaderSize])
+		sum = bulk.CRC(sum, b[:entryHeaderSize])
 		if !e.whole() {
 			sum = bulk.CRC(sum, payload)
 		} else if bulk.CRC(0, payload[batchFirst:]) != binary.BigEndian.Uint32(payload[batchFirst-4:]) {

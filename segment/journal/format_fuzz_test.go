@@ -28,7 +28,7 @@ func sampleCommit() []byte {
 		if kind == uint8(Append) {
 			payload = bytes.Repeat(payload, sampleSize/10)
 			binary.BigEndian.PutUint32(payload[batchFirst-4:],
-				crc32.Checksum(payload[batchFirst:], castagnoli))
+				crc32.Checksum(payload[batchFirst:], crc32.MakeTable(crc32.Castagnoli)))
 			first = payload[:batchFirst]
 		}
 		var h [entryHeaderSize]byte
@@ -45,9 +45,9 @@ func sampleCommit() []byte {
 			placed = append(make([]byte, samplePos), payload...)
 			placed = append(placed, make([]byte, 2*block-len(placed))...)
 		}
-		sum = crc32.Update(sum, castagnoli, h[:])
+		sum = crc32.Update(sum, crc32.MakeTable(crc32.Castagnoli), h[:])
 		if kind != uint8(Append) {
-			sum = crc32.Update(sum, castagnoli, payload)
+			sum = crc32.Update(sum, crc32.MakeTable(crc32.Castagnoli), payload)
 		}
 		n++
 	}
