@@ -27,6 +27,7 @@ func (c *Core) produce(f *conn.Frame) {
 		c.net.Malformed(f)
 		return
 	}
+	c.net.Batches(f, rq.Partitions)
 	t := c.produces.take(c, rq)
 	t.parts = slices.Grow(t.parts, rq.Partitions) // at once: doubling leaves four times as much garbage
 	t.to, t.version, t.correlation = f.To, f.Version, f.Correlation

@@ -30,7 +30,7 @@ type Conn struct {
 	awaited   int32 // see Set.AwaitHelpers
 	ready     bool  // in Set.ready
 	unsent    bool  // in Set.unsent
-	called    bool  // it is the turn of its wide request
+	called    bool  // it is the turn of its wide request, or of one with many batches
 	pipelined int8  // see pipelinedFor
 	session   *Session
 	tls       *tlsbuf.Stream // nil: the socket carries the client's bytes as they are

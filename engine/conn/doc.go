@@ -32,4 +32,5 @@
 //	I13 Producers that send more than storage takes are read in turns, and what waits stays in their sockets
 //	    (backlog.go).
 //	I14 A request that only reads waits for room for its answer; an answer of a page never waits (deferred.go).
+//	I15 Requests with many batches share a part of each turn, in the order of their coming (batches.go).
 package conn

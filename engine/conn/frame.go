@@ -78,6 +78,9 @@ func (s *Set) TakeFrame(cn *Conn) *Frame {
 	if s.isWide(keyOf(b), int(size)) && s.wide.defers(s, cn, int(size)) {
 		return nil
 	}
+	if keyOf(b) == protocol.Produce && s.batches.defers(s, cn, int(size)) {
+		return nil
+	}
 	in.rd += int(4 + size)
 	in.frame, in.align.asked, in.called = int(4+size), false, false
 	in.proven = max(in.proven, in.frame)

@@ -45,6 +45,7 @@ type input struct {
 	producer bool // it has sent Produce: not read while storage is behind
 	called   bool // but for its next frame: it has had its turn in the backlog
 	queued   bool // it waits for a buffer, behind those who did before
+	narrow   bool // its last Produce had fewer than manyBatches
 	small    int8 // receives in a row that were, up to smallFrom
 
 	buf    *arena.Buf

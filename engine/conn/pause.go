@@ -21,7 +21,7 @@ const (
 	PauseBacklog                   // it produces much, and waits for its turn since storage was
 	PauseMemory                    // there is no memory for its next bytes
 	PauseLarge                     // nor, now, for the rest of its large frame
-	PauseWide                      // its next request is a wide one, and waits for its turn to be read or served
+	PauseWide                      // its next request is wide or has many batches, and waits for its turn
 	PauseHelpers                   // batches of its wait for helpers that are far behind
 
 	pausedServing = PauseOrder | PauseMany | PauseMoving | PauseBudget | PauseWide | PauseHelpers

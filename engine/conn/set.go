@@ -94,6 +94,7 @@ type Set struct {
 	growing   int64 // sockets whose room for received bytes is left to the kernel, though it counts
 	crowd     crowd
 	backlog   backlog
+	batches   batchLine
 	large     largeFrames
 	wide      wideFrames
 	frame     Frame // that is being served
@@ -121,6 +122,7 @@ func New(c Core) *Set {
 
 // Begin starts a turn.
 func (s *Set) Begin(now clock.Instant) {
+	s.batches.turn(now)
 	if s.now = now; s.deadlines.Len() > 0 {
 		s.watchLogins()
 	}
@@ -131,6 +133,7 @@ func (s *Set) Begin(now clock.Instant) {
 // then called until it has none. behind is as for Read.
 func (s *Set) Resume(behind bool) {
 	s.backlog.call(s, behind)
+	s.batches.behind = behind
 	if len(s.waiting) > 0 && s.now >= s.retry {
 		s.retry = s.now + retryPause + clock.Instant(len(s.waiting))*retryEach
 		s.recall()
@@ -155,6 +158,9 @@ func (s *Set) Next() *Conn {
 			return cn
 		}
 	}
+	if cn := s.batches.call(s); cn != nil {
+		return cn
+	}
 	return s.large.goOn(s)
 }
 
@@ -170,7 +176,8 @@ func (s *Set) Wakes() clock.Instant {
 	if s.ready.Len() > 0 || len(s.released) > 0 || s.toSeal.Len() > 0 || s.guestsOverShare() {
 		return s.now
 	}
-	next := min(s.large.wakes(s.now), s.wide.wakes(s.now), s.muted.Next(), s.admission.held.Next())
+	next := min(s.large.wakes(s.now), s.wide.wakes(s.now), s.batches.wakes(s.now), s.muted.Next(),
+		s.admission.held.Next())
 	if len(s.waiting) > 0 {
 		next = min(next, s.retry)
 	}
