@@ -29,6 +29,7 @@ type checkpointer struct {
 	waiting int   // logs with writes to wait for
 	room    int64 // of the journal: its logs should be written when half of that is gone
 	replay  uint64
+	encoded []byte   // the last record
 	buf     []byte   // the piece being filled; the first begins with the header
 	parts   [][]byte // full ones
 	spare   [][]byte // those of earlier laps: the next follows soon
@@ -181,47 +182,52 @@ func (w *checkpointer) walk() {
 // is appended behind it stays in journal files that this checkpoint does not free.
 func (s *Shard) walkCheckpoint() {
 	w := &s.checkpoint
-	limit := len(w.buf) + walkBytes
-	for n := 0; w.at < len(s.list); w.at++ {
+	for n, bytes := 0, 0; w.at < len(s.list); w.at++ {
 		l := s.list[w.at]
 		if l == nil || !w.takes(l) || len(l.segs) == 0 && l.marks.End == 0 && l.version == 0 {
 			continue
 		}
-		if n++; n > walkLogs || len(w.buf) > limit {
+		if n++; n > walkLogs || bytes > walkBytes {
 			return
 		}
-		s.checkpointLog(l)
-		if len(w.buf) > partBytes {
-			w.parts = append(w.parts, w.buf)
-			limit -= len(w.buf)
-			w.buf = w.newPart()
-		}
+		bytes += s.checkpointLog(l)
 	}
 	w.state = checkpointFlushing
 	w.walked = s.now.Mono
+}
+
+// add appends a record. It may lie in several pieces: with many producers it is larger than one.
+func (w *checkpointer) add(b []byte) {
+	for room := partBytes - len(w.buf); len(b) > room; room = partBytes {
+		w.parts = append(w.parts, append(w.buf, b[:room]...))
+		w.buf, b = w.newPart(), b[room:]
+	}
+	w.buf = append(w.buf, b...)
 }
 
 // newPart is an empty piece of a checkpoint.
 func (w *checkpointer) newPart() []byte {
 	n := len(w.spare)
 	if n == 0 {
-		return make([]byte, 0, partBytes+partBytes/8)
+		return make([]byte, 0, partBytes)
 	}
 	part := w.spare[n-1]
 	w.spare = slices.Delete(w.spare, n-1, n)
 	return part[:0]
 }
 
-// checkpointLog wants a log's whole blocks written and notes its state as of now.
-func (s *Shard) checkpointLog(l *Log) {
+// checkpointLog wants a log's whole blocks written and notes its state as of now, in so many bytes.
+func (s *Shard) checkpointLog(l *Log) int {
 	w := &s.checkpoint
 	l.prefetch()
 	prefetchAll(l.tail.newest())
 	w.staged = s.j.Staged()
 	w.take(l, w.staged)
-	w.buf = manifest.AppendRecord(w.buf, &w.rec)
+	w.encoded = manifest.AppendRecord(w.encoded[:0], &w.rec)
+	w.add(w.encoded)
 	w.logs++
 	s.flushForCheckpoint(l)
+	return len(w.encoded)
 }
 
 // flushForCheckpoint puts the log's whole blocks up for writing.
