@@ -32,9 +32,14 @@
 //	I6  Open transactions are in order of their first offsets. Their producers are neither
 //	    forgotten nor expired.
 //
-// Encoded, big endian: version:1 end:8 count:4, then per producer, the longest
-// unseen first, then those with open transactions: id:8 epoch:2 coordinatorEpoch:4 lastTimestamp:8 seen:8 txnStart:8
-// batches:1 first:8 nextSeq:4, then per batch lastSeq:4 count-1:4 lastOffset:8 timestamp:8.
-// Behind them count:4 of transactions whose markers are not known to be committed, each
-// id:8 first:8 marker:8 epoch:2.
+// Encoded, big endian: version:1 end:8 count:4, then the producers, the longest unseen first, then those with open
+// transactions. Behind them count:4 of transactions whose markers are not known to be committed, each id:8 first:8
+// marker:8 epoch:2.
+//
+// A producer is signed varints: id, seen and first, each less that of the one before (or 0); lastTimestamp − seen;
+// txnStart, epoch, coordinatorEpoch, nextSeq, batches. Then per batch count−1; and lastSeq, lastOffset and timestamp,
+// each less that of the batch before (or nextSeq, end and lastTimestamp).
+//
+// In version 3 it is id:8 epoch:2 coordinatorEpoch:4 lastTimestamp:8 seen:8 txnStart:8 batches:1 first:8 nextSeq:4,
+// then per batch lastSeq:4 count-1:4 lastOffset:8 timestamp:8.
 package producer

@@ -63,10 +63,33 @@ func Of(v batch.View) Batch {
 type State struct {
 	end     int64 // one behind the last offset noted (I2)
 	byID    map[int64]int32
-	entries []entry
-	spare   int32 // list of unused entries, as index + 1; 0 = none
-	idle    list  // those without a transaction, the longest unseen first
+	entries []entry                // the first block, which grows: most partitions have few
+	blocks  []*[blockEntries]entry // the others, which are never copied
+	spare   int32                  // list of unused entries, as index + 1; 0 = none
+	idle    list                   // those without a transaction, the longest unseen first
 	txns
+}
+
+// blockEntries about fill a size class of the allocator.
+const blockEntries = 32
+
+// at is valid until the next add.
+func (s *State) at(i int32) *entry {
+	if i < blockEntries {
+		return &s.entries[i]
+	}
+	return &s.blocks[i/blockEntries-1][i%blockEntries]
+}
+
+// grow gives another entry, when all are in use.
+func (s *State) grow() int32 {
+	i := int32(len(s.byID))
+	if i < blockEntries {
+		s.entries = append(s.entries, entry{})
+	} else if i%blockEntries == 0 {
+		s.blocks = append(s.blocks, new([blockEntries]entry))
+	}
+	return i
 }
 
 // list is a list of entries, by index + 1; 0 = none.
@@ -111,7 +134,7 @@ func (s *State) Check(b Batch, g Guard, now int64) Verdict {
 	if !known {
 		return Verdict{Code: s.begins(&b, g)}
 	}
-	e := &s.entries[i]
+	e := s.at(i)
 	if b.Epoch < e.epoch {
 		return Verdict{Code: StaleEpoch}
 	}
@@ -169,7 +192,7 @@ func (s *State) Note(b Batch, now int64) {
 	}
 	s.end = lastOffset + 1
 	i := s.seen(b.PID, b.Epoch, b.BaseOffset, now)
-	e := &s.entries[i]
+	e := s.at(i)
 	if e.count == Window {
 		e.head = (e.head + 1) % Window
 		e.count--
@@ -191,10 +214,10 @@ func (s *State) seen(pid int64, epoch int16, offset, now int64) int32 {
 		s.touch(i, now)
 	} else {
 		i = s.add(pid)
-		s.entries[i].epoch, s.entries[i].seen = epoch, now
+		s.at(i).epoch, s.at(i).seen = epoch, now
 		s.push(i)
 	}
-	e := &s.entries[i]
+	e := s.at(i)
 	if e.epoch != epoch {
 		e.epoch, e.count, e.nextSeq = epoch, 0, 0
 	}
@@ -212,13 +235,13 @@ func (s *State) Await(pid int64, epoch int16, now int64) {
 		return // Check knows what comes next, or takes nobody new
 	}
 	i := s.add(pid)
-	s.entries[i].epoch, s.entries[i].seen = epoch, now
+	s.at(i).epoch, s.at(i).seen = epoch, now
 	s.push(i)
 }
 
 // touch notes a sign of life.
 func (s *State) touch(i int32, now int64) {
-	e := &s.entries[i]
+	e := s.at(i)
 	e.seen = now
 	if e.txnStart < 0 && s.idle.last != i+1 {
 		s.unlink(i)
@@ -236,29 +259,29 @@ func (s *State) of(e *entry) *list {
 
 // push puts an entry at the end of its list.
 func (s *State) push(i int32) {
-	e := &s.entries[i]
+	e := s.at(i)
 	l := s.of(e)
 	e.prev, e.next = l.last, 0
 	if l.last == 0 {
 		l.first = i + 1
 	} else {
-		s.entries[l.last-1].next = i + 1
+		s.at(l.last - 1).next = i + 1
 	}
 	l.last = i + 1
 }
 
 func (s *State) unlink(i int32) {
-	e := &s.entries[i]
+	e := s.at(i)
 	l := s.of(e)
 	if e.prev == 0 {
 		l.first = e.next
 	} else {
-		s.entries[e.prev-1].next = e.next
+		s.at(e.prev - 1).next = e.next
 	}
 	if e.next == 0 {
 		l.last = e.prev
 	} else {
-		s.entries[e.next-1].prev = e.prev
+		s.at(e.next - 1).prev = e.prev
 	}
 }
 
@@ -266,7 +289,7 @@ func (s *State) unlink(i int32) {
 func (s *State) each(f func(i int32)) {
 	for _, first := range [...]int32{s.idle.first, s.open.first} {
 		for i := first - 1; i >= 0; {
-			next := s.entries[i].next - 1
+			next := s.at(i).next - 1
 			f(i)
 			i = next
 		}
@@ -287,19 +310,18 @@ func (s *State) add(pid int64) int32 {
 	}
 	i := s.spare - 1
 	if i < 0 {
-		i = int32(len(s.entries))
-		s.entries = append(s.entries, entry{})
+		i = s.grow()
 	} else {
-		s.spare = s.entries[i].next
+		s.spare = s.at(i).next
 	}
-	s.entries[i] = entry{pid: pid, txnStart: -1, first: -1, coordinator: -1}
+	*s.at(i) = entry{pid: pid, txnStart: -1, first: -1, coordinator: -1}
 	s.byID[pid] = i
 	return i
 }
 
 func (s *State) forget(i int32) {
 	s.unlink(i)
-	delete(s.byID, s.entries[i].pid)
-	s.entries[i].next = s.spare
+	delete(s.byID, s.at(i).pid)
+	s.at(i).next = s.spare
 	s.spare = i + 1
 }

@@ -147,8 +147,8 @@ func TestBounded(t *testing.T) {
 	for i := range int64(MaxProducers + 10) {
 		noted(&s, i, 0, 0, 1, i)
 	}
-	if s.Len() != MaxProducers || len(s.entries) != MaxProducers {
-		t.Fatalf("%d producers, %d entries", s.Len(), len(s.entries))
+	if s.Len() != MaxProducers || len(s.blocks) != (MaxProducers-1)/blockEntries {
+		t.Fatalf("%d producers, %d blocks", s.Len(), len(s.blocks))
 	}
 	if check(&s, 9, 0, 9, 1, 0).Code != Accept || check(&s, 10, 0, 0, 1, 0).Code != Duplicate {
 		t.Fatal("not the oldest made room")
@@ -204,7 +204,7 @@ func TestTruncate(t *testing.T) {
 			t.Fatalf("seed %d: %d producers, end %d, want %d, %d", seed, s.Len(), s.End(), want.Len(), want.End())
 		}
 		for pid, i := range want.byID {
-			e := want.entries[i]
+			e := want.at(i)
 			for d := range int32(3) {
 				seq := step(e.nextSeq, d)
 				got, code := check(&s, pid, e.epoch, seq, 1, 0), check(&want, pid, e.epoch, seq, 1, 0).Code
@@ -326,6 +326,7 @@ func FuzzDecode(f *testing.F) {
 	noted(&s, 1, 2, 3, 4, 5)
 	noted(&s, 9, 0, 0, 1, 50)
 	f.Add(s.Encode(nil))
+	f.Add(fleet(3, 6).Encode(nil))
 	f.Add([]byte{version, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var s State

@@ -75,9 +75,9 @@ func (s *State) CheckOwn(b Batch, g Guard) Code {
 	case !known:
 		b.BaseSeq = 0
 		return s.begins(&b, g)
-	case b.Epoch < s.entries[i].epoch:
+	case b.Epoch < s.at(i).epoch:
 		return StaleEpoch
-	case s.entries[i].txnStart < 0 || b.Epoch != s.entries[i].epoch:
+	case s.at(i).txnStart < 0 || b.Epoch != s.at(i).epoch:
 		b.BaseSeq = 0
 		return s.guarded(&b, true, g)
 	}
@@ -104,7 +104,7 @@ func (s *State) guarded(b *Batch, fresh bool, token Guard) Code {
 
 // within notes that a batch at offset belongs to a transaction.
 func (s *State) within(i int32, offset int64) {
-	e := &s.entries[i]
+	e := s.at(i)
 	if e.txnStart < 0 {
 		s.unlink(i)
 		e.txnStart = offset
@@ -139,7 +139,7 @@ func (s *State) CheckMarker(m Marker, anew bool) Code {
 	if !known {
 		return Accept
 	}
-	e := &s.entries[i]
+	e := s.at(i)
 	switch {
 	case m.Coordinator < e.coordinator:
 		return Fenced
@@ -158,10 +158,10 @@ func (s *State) EndTxn(m Marker, now int64) (first int64) {
 	s.end = m.Offset + 1
 	epoch := m.Epoch
 	if i, known := s.byID[m.PID]; known {
-		epoch = s.entries[i].epoch
+		epoch = s.at(i).epoch
 	}
 	i := s.seen(m.PID, m.Epoch, m.Offset, now)
-	e := &s.entries[i]
+	e := s.at(i)
 	e.coordinator, e.lastTimestamp = m.Coordinator, m.Timestamp
 	delete(s.guards, m.PID)
 	if first = e.txnStart; first >= 0 {
@@ -173,7 +173,7 @@ func (s *State) EndTxn(m Marker, now int64) (first int64) {
 
 func (s *State) close(i int32) {
 	s.unlink(i)
-	s.entries[i].txnStart = -1
+	s.at(i).txnStart = -1
 	s.push(i)
 }
 
@@ -182,7 +182,7 @@ func (s *State) FirstOpen() int64 {
 	if s.open.first == 0 {
 		return -1
 	}
-	return s.entries[s.open.first-1].txnStart
+	return s.at(s.open.first - 1).txnStart
 }
 
 // LastStable is how far all is decided of a log that is committed up to high, which never goes
@@ -213,10 +213,10 @@ func (s *State) reopen(end int64) {
 		i, known := s.byID[d.pid]
 		if !known {
 			i = s.add(d.pid) // forgotten since
-			s.entries[i].first = d.first
+			s.at(i).first = d.first
 			s.push(i)
 		}
-		e := &s.entries[i]
+		e := s.at(i)
 		if e.txnStart >= 0 {
 			s.close(i) // one that began behind the marker
 		}
@@ -231,19 +231,19 @@ func (s *State) reopen(end int64) {
 
 // sortIn puts an entry into the list of open transactions.
 func (s *State) sortIn(i int32) {
-	e, next := &s.entries[i], s.open.first
-	for next != 0 && s.entries[next-1].txnStart < e.txnStart {
-		next = s.entries[next-1].next
+	e, next := s.at(i), s.open.first
+	for next != 0 && s.at(next-1).txnStart < e.txnStart {
+		next = s.at(next - 1).next
 	}
 	if next == 0 {
 		s.push(i)
 		return
 	}
-	n := &s.entries[next-1]
+	n := s.at(next - 1)
 	e.prev, e.next, n.prev = n.prev, next, i+1
 	if e.prev == 0 {
 		s.open.first = i + 1
 	} else {
-		s.entries[e.prev-1].next = i + 1
+		s.at(e.prev - 1).next = i + 1
 	}
 }
