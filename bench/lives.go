@@ -59,7 +59,7 @@ func (b *brokers) partitionLoads() []*record.Load {
 		b.spreadLoad("spread", "", "2GB", most(record.Resident, 512<<20)),
 		b.spreadLoad("spread-long", "journal.max.bytes=1073741824", "4GB", goal(record.Resident)),
 		b.filledLoad("8"), b.filledLoad("200"), b.filledLoad("2000"),
-		b.upkeepLoad(),
+		b.upkeepLoad(), b.keyedLoad(keyed{4, 5}), b.keyedLoad(keyed{100, 5}), b.keyedLoad(keyed{1000, 1}),
 		b.backlog("backlog", manyTitle, "5000"),
 		b.backlog("backlog-1000", "1 000 partitions, 1 MB an answer,", "500", "--fetch-bytes", "1MiB"),
 		b.deepBacklog("32"), b.deepBacklog("300"), b.smallBatches(),
