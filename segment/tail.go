@@ -63,6 +63,20 @@ type tail struct {
 	chunks []*chunk // from head on; oldest first
 	head   int
 	end    int64 // abs after the last byte
+
+	// Those who keep up go on where the last one began or ended. From a mark that is dozens of small batches away.
+	began, ended, high border
+}
+
+// border lies between two batches: those before abs end at or below offset.
+type border struct{ offset, abs int64 }
+
+// skip is from where to look for an offset that does not lie before abs.
+func (b border) skip(abs, offset int64) int64 {
+	if b.offset > offset {
+		return abs
+	}
+	return max(abs, b.abs)
 }
 
 func (t *tail) live() []*chunk { return t.chunks[t.head:] }
@@ -140,13 +154,19 @@ func (t *tail) header(live []*chunk, i int, abs int64) (next, size int64) {
 
 // chunkOf is the index in live of the chunk that holds abs.
 func chunkOf(live []*chunk, abs int64) int {
+	if i := len(live) - 1; i < 0 || live[i].abs <= abs {
+		return i
+	}
 	return sort.Search(len(live), func(i int) bool { return live[i].abs > abs }) - 1
 }
 
 // find is where the batch that holds offset begins. False: not in memory.
 func (t *tail) find(offset int64) (abs int64, ok bool) {
 	live := t.live()
-	i := sort.Search(len(live), func(i int) bool { return live[i].first > offset }) - 1
+	i := len(live) - 1
+	if i >= 0 && live[i].first > offset {
+		i = sort.Search(i, func(i int) bool { return live[i].first > offset }) - 1
+	}
 	for i >= 0 && (len(live[i].marks) == 0 || live[i].marks[0].offset > offset) {
 		i-- // a batch that began before spans this chunk's start, or all of it
 	}
@@ -156,6 +176,7 @@ func (t *tail) find(offset int64) (abs int64, ok bool) {
 	c := live[i]
 	k := sort.Search(len(c.marks), func(k int) bool { return c.marks[k].offset > offset }) - 1
 	abs = c.abs + int64(c.marks[k].at)
+	abs = max(t.began.skip(abs, offset), t.ended.skip(abs, offset), t.high.skip(abs, offset))
 	for {
 		for abs >= c.abs+int64(c.n) {
 			i++
@@ -264,11 +285,15 @@ func (l *Log) locate(from, limit int64, max int, oneMore, plain bool, dst []Exte
 		return dst, Cold
 	}
 	var to int64
-	if limit == l.marks.High && l.highAbs > at && l.highAbs-at <= int64(max) {
+	switch {
+	case limit == l.marks.High && l.highAbs > at && l.highAbs-at <= int64(max):
 		to = l.highAbs
-	} else {
+	case limit == l.marks.End && t.end-at <= int64(max):
+		to = t.end
+	default:
 		to = t.bound(at, limit, int64(max), oneMore)
 	}
+	t.began, t.ended = border{from, at}, border{limit, to}
 	if to == at {
 		live := t.live()
 		if next, _ := t.header(live, chunkOf(live, at), at); next > limit {
@@ -299,6 +324,7 @@ func (l *Log) absOf(offset int64) int64 {
 		return l.durableAbs
 	}
 	if abs, ok := l.tail.find(offset); ok {
+		l.tail.high = border{offset, abs}
 		return abs
 	}
 	if c := l.oldest(); c != nil {
