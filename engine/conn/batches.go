@@ -7,7 +7,8 @@ import (
 
 // A producer whose records have keys sends a batch for each partition in one request. Batches cost the core more than
 // their bytes tell: what a hundred such producers have in flight is work for tenths of a second, in which nothing
-// is committed or answered. So a turn takes a number of them, and the other requests queue (I15).
+// is committed or answered. So a turn takes a number of them, and the other requests queue (I15,
+// docs/decisions/0081-keyed-producers.md).
 
 const (
 	// manyBatches is from how many in a request a producer queues.
@@ -16,21 +17,18 @@ const (
 	leastBatch = 74
 	// batchCost is how many bytes are as much work as a batch, and count as one.
 	batchCost = 4 << 10
-	// turnBatches are begun in a turn, and the request that exceeds that: about half a millisecond.
-	turnBatches = 256
-	// Or one for each batchEvery that the queue has stood still, up to mostBatches: others may make the turns long, or
-	// leave storage room in few of them.
-	batchEvery  = clock.Instant(8_000)
-	mostBatches = 8192
+	// turnBatches are begun in a turn, and the request that exceeds that. Each partition of a commit is work for
+	// followers and consumers, which several batches have to share: with 256 a third of the rate is lost.
+	turnBatches = 4096
 )
 
 // batchLine is that queue.
 type batchLine struct {
 	line   queue.Queue[Ref]
-	begun  int           // batches of such requests, in this turn
-	most   int           // that this turn takes
-	still  clock.Instant // since then the queue has not moved
-	behind bool          // storage is: those that were served meanwhile would all be appended in one turn
+	last   *Conn // that was called in this turn
+	begun  int   // batches of such requests, in this turn
+	rests  bool  // this turn takes none
+	behind bool  // storage is: those that were served meanwhile would all be appended in one turn
 }
 
 // Batches tells how many a Produce request has. Its connection's next one is expected to be like it.
@@ -41,21 +39,14 @@ func (s *Set) Batches(f *Frame, n int) {
 }
 
 // turn begins one. That after a full one takes none: what has ended meanwhile, a commit above all, goes on at once.
-func (b *batchLine) turn(now clock.Instant) {
-	if b.begun > 0 || b.line.Len() == 0 {
-		b.still = now
-	}
-	if b.most = 0; b.begun < turnBatches {
-		b.most = int(min(max((now-b.still)/batchEvery, turnBatches), mostBatches))
-	}
-	b.begun = 0
-}
+func (b *batchLine) turn() { b.begun, b.rests, b.last = 0, b.begun >= turnBatches, nil }
 
-func (b *batchLine) open() bool { return !b.behind && b.begun < b.most }
+func (b *batchLine) open() bool { return !b.rests && !b.behind && b.begun < turnBatches }
 
 // defers says whether the whole Produce request that is next on a connection has to wait for its turn.
 func (b *batchLine) defers(s *Set, cn *Conn, size int) bool {
-	if cn.called || cn.in.narrow || size < manyBatches*leastBatch || b.line.Len() == 0 && b.open() {
+	goesOn := b.line.Len() == 0 || b.last == cn // the state of its producer is in the caches
+	if cn.called || cn.in.narrow || size < manyBatches*leastBatch || goesOn && b.open() {
 		cn.called = false
 		return false
 	}
@@ -68,7 +59,7 @@ func (b *batchLine) defers(s *Set, cn *Conn, size int) bool {
 func (b *batchLine) call(s *Set) *Conn {
 	for b.line.Len() > 0 && b.open() {
 		if cn := s.Find(b.line.Pop()); cn != nil {
-			cn.called = true
+			cn.called, b.last = true, cn
 			s.resume(cn, PauseWide)
 			return cn
 		}

@@ -122,7 +122,7 @@ func New(c Core) *Set {
 
 // Begin starts a turn.
 func (s *Set) Begin(now clock.Instant) {
-	s.batches.turn(now)
+	s.batches.turn()
 	if s.now = now; s.deadlines.Len() > 0 {
 		s.watchLogins()
 	}

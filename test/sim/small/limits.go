@@ -4,7 +4,7 @@ package main
 var limits = map[string]string{
 	"engine/admin/22_init_producer_id.go": "ProducerBlock=3",
 	"engine/conn/backlog.go":              "swollenFrom=256<<10 heavyFrom=256",
-	"engine/conn/batches.go":              "manyBatches=2 turnBatches=2 mostBatches=4",
+	"engine/conn/batches.go":              "manyBatches=1 turnBatches=2",
 	"engine/conn/large.go":                "turnMost=32<<10",
 	"engine/conn/output.go":               "sendMax=16<<10",
 	"engine/conn/pause.go":                "maxInFlight=3",
