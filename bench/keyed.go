@@ -108,7 +108,7 @@ func newKeyedProducer(ctx context.Context, addr string, partitions int32) (*keye
 			return nil, err
 		}
 		if id := resp.(*kmsg.InitProducerIDResponse); !notLoaded(id.ErrorCode) {
-			p.next.ProducerID = id.ProducerID
+			p.next = batch.Options{Idempotent: true, ProducerID: id.ProducerID, ProducerEpoch: id.ProducerEpoch}
 			return p, kerr.ErrorForCode(id.ErrorCode)
 		}
 	}
