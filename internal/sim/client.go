@@ -178,7 +178,6 @@ func (l *link) fetch(req *kmsg.FetchRequest, then func(*kmsg.FetchResponseTopicP
 	l.ask(req, func(r kmsg.Response) {
 		resp := r.(*kmsg.FetchResponse)
 		if turnedAway(resp) {
-			l.b.w.Tally[Throttled]++
 			l.fetch(req, then)
 			return
 		}
