@@ -27,7 +27,7 @@ func (s *State) Encode(dst []byte) []byte {
 	order := binary.BigEndian
 	dst = append(dst, version)
 	dst = order.AppendUint64(dst, uint64(s.end))
-	dst = order.AppendUint32(dst, uint32(len(s.byID)))
+	dst = order.AppendUint32(dst, uint32(s.Len()))
 	before := &entry{}
 	s.each(func(i int32) { dst, before = s.at(i).encode(dst, before, s.end), s.at(i) })
 	dst = order.AppendUint32(dst, uint32(len(s.decided)))
@@ -169,7 +169,7 @@ func (s *State) decode(b []byte) (ok bool) {
 
 // mayFollow says whether a decoded producer keeps the invariants, behind those before it.
 func (s *State) mayFollow(e *entry) bool {
-	_, twice := s.byID[e.pid]
+	_, twice := s.find(e.pid)
 	switch last := s.open.last; {
 	case twice, e.pid < 0, e.nextSeq < 0, e.first < -1, e.first < 0 && e.count > 0,
 		e.txnStart < -1, e.txnStart >= s.end:

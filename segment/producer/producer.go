@@ -13,6 +13,9 @@ const (
 	// may have in flight (max.in.flight.requests.per.connection ≤ 5).
 	Window = 5
 
+	// HeapBytes is about what a producer takes in each of its partitions.
+	HeapBytes = 220
+
 	// MaxProducers of one partition: 3 MB of state.
 	MaxProducers = 16 << 10
 )
@@ -61,35 +64,10 @@ func Of(v batch.View) Batch {
 
 // State is one partition's producers. The zero value is empty and ready.
 type State struct {
-	end     int64 // one behind the last offset noted (I2)
-	byID    map[int64]int32
-	entries []entry                // the first block, which grows: most partitions have few
-	blocks  []*[blockEntries]entry // the others, which are never copied
-	spare   int32                  // list of unused entries, as index + 1; 0 = none
-	idle    list                   // those without a transaction, the longest unseen first
+	end  int64 // one behind the last offset noted (I2)
+	idle list  // those without a transaction, the longest unseen first
+	table
 	txns
-}
-
-// blockEntries about fill a size class of the allocator.
-const blockEntries = 32
-
-// at is valid until the next add.
-func (s *State) at(i int32) *entry {
-	if i < blockEntries {
-		return &s.entries[i]
-	}
-	return &s.blocks[i/blockEntries-1][i%blockEntries]
-}
-
-// grow gives another entry, when all are in use.
-func (s *State) grow() int32 {
-	i := int32(len(s.byID))
-	if i < blockEntries {
-		s.entries = append(s.entries, entry{})
-	} else if i%blockEntries == 0 {
-		s.blocks = append(s.blocks, new([blockEntries]entry))
-	}
-	return i
 }
 
 // list is a list of entries, by index + 1; 0 = none.
@@ -130,7 +108,7 @@ func (e *entry) at(i uint8) *past { return &e.batches[(e.head+i)%Window] }
 //hot:noalloc
 func (s *State) Check(b Batch, g Guard, now int64) Verdict {
 	invariant.Check(b.Count > 0)
-	i, known := s.byID[b.PID]
+	i, known := s.find(b.PID)
 	if !known {
 		return Verdict{Code: s.begins(&b, g)}
 	}
@@ -163,7 +141,7 @@ func (s *State) Check(b Batch, g Guard, now int64) Verdict {
 
 // begins judges the first batch of an unknown producer.
 func (s *State) begins(b *Batch, g Guard) Code {
-	if len(s.byID) >= MaxProducers && s.idle.first == 0 {
+	if s.Len() >= MaxProducers && s.idle.first == 0 {
 		return Crowded
 	}
 	if b.Transactional {
@@ -209,7 +187,7 @@ func (s *State) Note(b Batch, now int64) {
 // seen is the entry of a producer of which a batch lies at offset. Batches of older epochs are
 // forgotten.
 func (s *State) seen(pid int64, epoch int16, offset, now int64) int32 {
-	i, known := s.byID[pid]
+	i, known := s.find(pid)
 	if known {
 		s.touch(i, now)
 	} else {
@@ -231,7 +209,7 @@ func (s *State) seen(pid int64, epoch int16, offset, now int64) int32 {
 // on their way behind it are out of order until it comes again: an unknown producer may
 // begin with any sequence, so the next one would be taken in its place.
 func (s *State) Await(pid int64, epoch int16, now int64) {
-	if _, known := s.byID[pid]; known || len(s.byID) >= MaxProducers && s.idle.first == 0 {
+	if _, known := s.find(pid); known || s.Len() >= MaxProducers && s.idle.first == 0 {
 		return // Check knows what comes next, or takes nobody new
 	}
 	i := s.add(pid)
@@ -260,32 +238,31 @@ func (s *State) of(e *entry) *list {
 // push puts an entry at the end of its list.
 func (s *State) push(i int32) {
 	e := s.at(i)
-	l := s.of(e)
-	e.prev, e.next = l.last, 0
-	if l.last == 0 {
-		l.first = i + 1
-	} else {
-		s.at(l.last - 1).next = i + 1
-	}
-	l.last = i + 1
+	e.prev, e.next = s.of(e).last, 0
+	s.point(e, i+1, i+1)
 }
 
 func (s *State) unlink(i int32) {
 	e := s.at(i)
+	s.point(e, e.next, e.prev)
+}
+
+// point sets the links of an entry's neighbours: next of the one before it, prev of the one behind.
+func (s *State) point(e *entry, next, prev int32) {
 	l := s.of(e)
 	if e.prev == 0 {
-		l.first = e.next
+		l.first = next
 	} else {
-		s.at(e.prev - 1).next = e.next
+		s.at(e.prev - 1).next = next
 	}
 	if e.next == 0 {
-		l.last = e.prev
+		l.last = prev
 	} else {
-		s.at(e.next - 1).prev = e.prev
+		s.at(e.next - 1).prev = prev
 	}
 }
 
-// each calls f for every entry; f may move or forget it.
+// each calls f for every entry; f may move it to another list.
 func (s *State) each(f func(i int32)) {
 	for _, first := range [...]int32{s.idle.first, s.open.first} {
 		for i := first - 1; i >= 0; {
@@ -299,29 +276,18 @@ func (s *State) each(f func(i int32)) {
 // add makes an entry that is not yet in a list, if need be in place of the one
 // that was not seen for the longest time (I3).
 func (s *State) add(pid int64) int32 {
-	if s.byID == nil {
-		s.byID = make(map[int64]int32)
-	}
-	if len(s.byID) >= MaxProducers && s.idle.first != 0 {
+	if s.Len() >= MaxProducers && s.idle.first != 0 {
 		s.forget(s.idle.first - 1)
 	}
 	if mutant.EvictOpen && s.open.first != 0 {
 		s.forget(s.open.first - 1)
 	}
-	i := s.spare - 1
-	if i < 0 {
-		i = s.grow()
-	} else {
-		s.spare = s.at(i).next
-	}
-	*s.at(i) = entry{pid: pid, txnStart: -1, first: -1, coordinator: -1}
-	s.byID[pid] = i
-	return i
+	return s.insert(&entry{pid: pid, txnStart: -1, first: -1, coordinator: -1})
 }
 
+// forget may give its index to another entry.
 func (s *State) forget(i int32) {
-	s.unlink(i)
-	delete(s.byID, s.at(i).pid)
-	s.at(i).next = s.spare
-	s.spare = i + 1
+	if s.unlink(i); s.remove(i) {
+		s.point(s.at(i), i+1, i+1)
+	}
 }

@@ -203,8 +203,8 @@ func TestTruncate(t *testing.T) {
 		if s.End() > want.End() && len(log) > 0 || s.Len() != want.Len() {
 			t.Fatalf("seed %d: %d producers, end %d, want %d, %d", seed, s.Len(), s.End(), want.Len(), want.End())
 		}
-		for pid, i := range want.byID {
-			e := want.at(i)
+		for i := range want.count {
+			e, pid := want.at(i), want.at(i).pid
 			for d := range int32(3) {
 				seq := step(e.nextSeq, d)
 				got, code := check(&s, pid, e.epoch, seq, 1, 0), check(&want, pid, e.epoch, seq, 1, 0).Code

@@ -3,7 +3,7 @@ package producer
 import "sort"
 
 // Len is the number of producers known.
-func (s *State) Len() int { return len(s.byID) }
+func (s *State) Len() int { return int(s.count) }
 
 // End is one behind the last offset noted.
 func (s *State) End() int64 { return s.end }
@@ -22,8 +22,8 @@ func (s *State) Expire(now, expirationMillis int64) {
 			delete(s.guards, pid)
 		}
 	}
-	if len(s.byID) == 0 && len(s.decided) == 0 && len(s.guards) == 0 && s.entries != nil {
-		*s = State{end: s.end, txns: txns{given: s.given}} // an idle partition costs nothing
+	if s.Len() == 0 && len(s.decided) == 0 && len(s.guards) == 0 {
+		s.decided, s.guards = nil, nil // an idle partition costs nothing
 	}
 }
 
@@ -51,8 +51,7 @@ func (s *State) Truncate(end int64) (uncertain int) {
 			e.count--
 		}
 		switch {
-		case e.first >= end:
-			s.forget(i)
+		case e.first >= end: // forgotten below
 		case e.count > 0:
 			e.lastTimestamp = e.at(e.count - 1).timestamp
 		case e.first >= 0:
@@ -60,13 +59,18 @@ func (s *State) Truncate(end int64) (uncertain int) {
 			uncertain++
 		}
 	})
+	for i := s.count - 1; i >= 0; i-- {
+		if s.at(i).first >= end {
+			s.forget(i)
+		}
+	}
 	s.end = min(s.end, end)
 	return uncertain
 }
 
 // Cut tells of a batch that was cut. It returns whether its producer is certain by that.
 func (s *State) Cut(pid int64, epoch int16, baseSeq int32) bool {
-	i, known := s.byID[pid]
+	i, known := s.find(pid)
 	if !known || !s.at(i).cut {
 		return false
 	}
@@ -90,7 +94,7 @@ type Info struct {
 
 // Each calls f for every producer, in order of id.
 func (s *State) Each(f func(Info)) {
-	order := make([]int32, 0, len(s.byID))
+	order := make([]int32, 0, s.Len())
 	s.each(func(i int32) { order = append(order, i) })
 	sort.Slice(order, func(a, b int) bool {
 		return s.at(order[a]).pid < s.at(order[b]).pid

@@ -70,7 +70,7 @@ func (s *State) Guard(b Batch, anew bool, now int64) Guard {
 // CheckOwn judges a batch of a transaction that the broker itself writes for a producer: offsets
 // of its groups. Such batches have no sequence.
 func (s *State) CheckOwn(b Batch, g Guard) Code {
-	i, known := s.byID[b.PID]
+	i, known := s.find(b.PID)
 	switch {
 	case !known:
 		b.BaseSeq = 0
@@ -135,7 +135,7 @@ func MarkerOf(v batch.View) (m Marker, aborts, ok bool) {
 // CheckMarker judges a marker before it is appended. anew: it has an epoch above that of the
 // transaction (transaction.version 2). One that comes again, with nothing open, is accepted.
 func (s *State) CheckMarker(m Marker, anew bool) Code {
-	i, known := s.byID[m.PID]
+	i, known := s.find(m.PID)
 	if !known {
 		return Accept
 	}
@@ -157,7 +157,7 @@ func (s *State) EndTxn(m Marker, now int64) (first int64) {
 	}
 	s.end = m.Offset + 1
 	epoch := m.Epoch
-	if i, known := s.byID[m.PID]; known {
+	if i, known := s.find(m.PID); known {
 		epoch = s.at(i).epoch
 	}
 	i := s.seen(m.PID, m.Epoch, m.Offset, now)
@@ -210,7 +210,7 @@ func (s *State) reopen(end int64) {
 	for k := len(s.decided) - 1; k >= 0 && s.decided[k].marker >= end; k-- {
 		d := s.decided[k]
 		s.decided = s.decided[:k]
-		i, known := s.byID[d.pid]
+		i, known := s.find(d.pid)
 		if !known {
 			i = s.add(d.pid) // forgotten since
 			s.at(i).first = d.first
@@ -239,11 +239,6 @@ func (s *State) sortIn(i int32) {
 		s.push(i)
 		return
 	}
-	n := s.at(next - 1)
-	e.prev, e.next, n.prev = n.prev, next, i+1
-	if e.prev == 0 {
-		s.open.first = i + 1
-	} else {
-		s.at(e.prev - 1).next = i + 1
-	}
+	e.prev, e.next = s.at(next-1).prev, next
+	s.point(e, i+1, i+1)
 }
