@@ -14,7 +14,6 @@ import (
 	"millrace/raftmeta"
 	"millrace/replication"
 	"millrace/segment"
-	"millrace/segment/producer"
 )
 
 // source is a stream from a core of a leader.
@@ -195,17 +194,12 @@ func (s *Set) answered(r *Replica, m *answer) {
 			"leader", r.Meta().Leader, "committed", r.Log.Marks().High)
 	case to >= r.Log.Marks().High:
 		s.cut(r, to, "its leader has other records there")
-	case r.Log.Config().Compact || hasMarkers(r.Log):
+	case r.Log.Config().Compact || r.Log.Producers().MarkersFrom(min(to, r.Log.Marks().Start)):
 		// What compaction and markers have done to older records cannot be undone.
 		s.cut(r, segment.Nothing, "an unclean election")
 	default:
 		s.cut(r, to, "an unclean election")
 	}
-}
-
-func hasMarkers(l *segment.Log) (found bool) {
-	l.Producers().Each(func(p producer.Info) { found = found || p.CoordinatorEpoch >= 0 })
-	return found
 }
 
 // store takes what a leader has sent, or stops following. False: there is no room yet.

@@ -14,7 +14,7 @@ import (
 
 const (
 	checkpointMagic   = 0x504b434d // "MCKP"
-	checkpointVersion = 7          // 6 knows no varints, 5 no laps, 4 no manifest, 3 no versions of logs, 2 no sums
+	checkpointVersion = 8          // docs/FORMATS.md says what the older ones lack
 
 	// HeadSize is where the records begin.
 	HeadSize = 80

@@ -22,7 +22,7 @@
 //	I1  Batches of an entry are in order of offset, at most Window of them.
 //	I2  Note of what was noted before changes nothing: replaying a log that overlaps
 //	    a checkpoint is safe.
-//	I3  At most MaxProducers are known; the one longest unseen makes room. Then, and
+//	I3  From MaxProducers on, the one longest unseen makes room, if I6 allows. Then, and
 //	    after its expiry, a retry can no longer be told from a new batch.
 //	I4  Check, and Note for a known producer, allocate nothing.
 //
@@ -32,9 +32,9 @@
 //	I6  Open transactions are in order of their first offsets. Their producers are neither
 //	    forgotten nor expired.
 //
-// Encoded, big endian: version:1 end:8 count:4, then the producers, the longest unseen first, then those with open
-// transactions. Behind them count:4 of transactions whose markers are not known to be committed, each id:8 first:8
-// marker:8 epoch:2.
+// Encoded, big endian: version:1 end:8 count:4, the offset behind the last marker as a signed varint (from version 5
+// on), then the producers, the longest unseen first, then those with open transactions. Behind them count:4 of
+// transactions whose markers are not known to be committed, each id:8 first:8 marker:8 epoch:2.
 //
 // A producer is signed varints: id, seen and first, each less that of the one before (or 0); lastTimestamp − seen;
 // txnStart, epoch, coordinatorEpoch, nextSeq, batches. Then per batch count−1; and lastSeq, lastOffset and timestamp,

@@ -9,7 +9,9 @@ import (
 // differences, which takes a quarter of the bytes (doc.go).
 
 const (
-	version     = 4 // 3 has fields of a fixed size, 2 no decided transactions, 1 no first offset and no next sequence
+	// Version 4 does not say where markers end, 3 has fields of a fixed size, 2 no decided transactions, 1 no first
+	// offset and no next sequence.
+	version     = 5
 	headerSize  = 1 + 8 + 4
 	decidedSize = 8 + 8 + 8 + 2
 
@@ -28,6 +30,7 @@ func (s *State) Encode(dst []byte) []byte {
 	dst = append(dst, version)
 	dst = order.AppendUint64(dst, uint64(s.end))
 	dst = order.AppendUint32(dst, uint32(s.Len()))
+	dst = appendVarints(dst, s.markersEnd)
 	before := &entry{}
 	s.each(func(i int32) { dst, before = s.at(i).encode(dst, before, s.end), s.at(i) })
 	dst = order.AppendUint32(dst, uint32(len(s.decided)))
@@ -143,8 +146,15 @@ func (s *State) decode(b []byte) (ok bool) {
 		return false
 	}
 	format, count := b[0], binary.BigEndian.Uint32(b[9:])
-	if s.end, b = int64(binary.BigEndian.Uint64(b[1:])), b[headerSize:]; s.end < 0 || count > MaxProducers {
+	if s.end, b = int64(binary.BigEndian.Uint64(b[1:])), b[headerSize:]; s.end < 0 {
 		return false
+	}
+	if format >= 5 {
+		r := &varints{rest: b}
+		if s.markersEnd = varint[int64](r); r.bad || s.markersEnd < 0 || s.markersEnd > s.end {
+			return false
+		}
+		b = r.rest
 	}
 	var before entry
 	for range count {
@@ -157,9 +167,11 @@ func (s *State) decode(b []byte) (ok bool) {
 		if !ok || !s.mayFollow(&e) {
 			return false
 		}
-		i := s.add(e.pid)
-		*s.at(i), before = e, e
-		s.push(i)
+		if format < 5 && e.coordinator >= 0 {
+			s.markersEnd = s.end
+		}
+		s.push(s.insert(&e))
+		before = e
 	}
 	if format < 3 {
 		return len(b) == 0

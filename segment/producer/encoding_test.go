@@ -26,7 +26,7 @@ func fleet(producers, rounds int64) *State {
 
 // contents is what a state knows, wherever it lies.
 func contents(s *State) []any {
-	all := []any{s.end, append([]decided{}, s.decided...)}
+	all := []any{s.end, s.markersEnd, append([]decided{}, s.decided...)}
 	s.each(func(i int32) {
 		e := *s.at(i)
 		e.prev, e.next, e.head, e.batches = 0, 0, 0, [Window]past{}
@@ -49,7 +49,7 @@ func decodesTo(t *testing.T, b []byte, want *State) {
 // The files were written by the builds that brought these versions.
 func TestVersionsStayReadable(t *testing.T) {
 	want := fleet(6, 7)
-	for _, name := range []string{"version-3", "version-4"} {
+	for _, name := range []string{"version-3", "version-4", "version-5"} {
 		b, err := os.ReadFile("testdata/" + name)
 		if err != nil {
 			t.Fatal(err)

@@ -64,7 +64,7 @@ func (s *State) Truncate(end int64) (uncertain int) {
 			s.forget(i)
 		}
 	}
-	s.end = min(s.end, end)
+	s.end, s.markersEnd = min(s.end, end), min(s.markersEnd, end)
 	return uncertain
 }
 

@@ -12,6 +12,8 @@ type txns struct {
 	decided []decided
 	guards  map[int64]guard
 	given   Guard // the last one
+
+	markersEnd int64 // none lies from there on
 }
 
 // decided is a transaction whose marker may still be cut away.
@@ -155,7 +157,7 @@ func (s *State) EndTxn(m Marker, now int64) (first int64) {
 	if m.Offset < s.end {
 		return -1 // I2
 	}
-	s.end = m.Offset + 1
+	s.end, s.markersEnd = m.Offset+1, m.Offset+1
 	epoch := m.Epoch
 	if i, known := s.find(m.PID); known {
 		epoch = s.at(i).epoch
@@ -176,6 +178,9 @@ func (s *State) close(i int32) {
 	s.at(i).txnStart = -1
 	s.push(i)
 }
+
+// MarkersFrom says whether the log may have had a marker from an offset on, also of a producer that is forgotten.
+func (s *State) MarkersFrom(offset int64) bool { return s.markersEnd > max(offset, 0) }
 
 // FirstOpen is where the oldest open transaction began, −1: none is.
 func (s *State) FirstOpen() int64 {

@@ -185,3 +185,29 @@ func TestLastStable(t *testing.T) {
 		}
 	}
 }
+
+// A marker is never refused for want of room.
+func TestMarkerBesideTheMostTransactions(t *testing.T) {
+	var s State
+	for i := range int64(MaxProducers) {
+		s.Note(txnBatch(i, 0, 0, i), i)
+	}
+	s.EndTxn(marker(MaxProducers, 0, MaxProducers), 0)
+	if err := s.Decode(s.Encode(nil)); err != nil || s.Len() != MaxProducers+1 {
+		t.Fatalf("%d producers: %v", s.Len(), err)
+	}
+}
+
+func TestMarkersOutlastTheirProducers(t *testing.T) {
+	var s State
+	if s.Note(txnBatch(1, 0, 0, 0), 0); s.MarkersFrom(0) {
+		t.Error("before the first")
+	}
+	s.EndTxn(marker(1, 0, 1), 0)
+	noted(&s, 2, 0, 0, 1, 2)
+	s.LastStable(3)
+	s.Expire(1<<40, 1)
+	if err := s.Decode(s.Encode(nil)); err != nil || s.Len() > 0 || !s.MarkersFrom(1) || s.MarkersFrom(2) {
+		t.Errorf("%d producers, markers end at %d: %v", s.Len(), s.markersEnd, err)
+	}
+}
