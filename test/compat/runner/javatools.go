@@ -34,6 +34,7 @@ type step struct {
 	times   int
 	refused bool
 	file    string // what is in @file
+	aid     string // settings without which it does not get over a restart
 }
 
 const (
@@ -127,7 +128,7 @@ var javaCases = []javaCase{
 	}},
 	{"kafka-verifiable-producer and consumer", 3, []step{
 		{class: "org.apache.kafka.tools.VerifiableProducer", args: "--topic @topic --max-messages 2000 --acks -1",
-			word: "producer_send_success", times: 2000},
+			aid: "retries=1000\n", word: "producer_send_success", times: 2000},
 		{class: "org.apache.kafka.tools.VerifiableConsumer", args: "--topic @topic --group-id @topic " +
 			"--max-messages 2000 --reset-policy earliest --verbose", word: `"name":"record_data"`, times: 2000},
 	}},
@@ -199,8 +200,11 @@ func (c *campaign) step(ctx context.Context, s *step, names []string) error {
 	if !c.broker.rolls() {
 		return c.stepOnce(ctx, s, names)
 	}
+	if s = s.ofThree(); c.broker.aided && s.aid != "" {
+		s.args, s.file = s.args+" --command-config @file", s.aid
+	}
 	for late := time.Now().Add(6 * rollEach); ; {
-		err := c.stepOnce(ctx, s.ofThree(), names)
+		err := c.stepOnce(ctx, s, names)
 		again := c.broker.aided && (s.args == "" || looks.MatchString(s.args))
 		if err == nil || !again || ctx.Err() != nil || time.Now().After(late) {
 			return err
