@@ -176,6 +176,7 @@ func (b *Broker) openStorage() error {
 		JournalDir: b.cfg.JournalDir, JournalFile: b.cfg.JournalFile, JournalMax: b.cfg.JournalMaxBytes / int64(n),
 		CacheBytes: b.cfg.CacheBytes / int64(n), Log: b.cfg.Log, Now: b.cfg.Clock.Now, ColdRate: b.cfg.ColdRate,
 		Serial: b.cfg.serial, OpenFiles: b.cfg.OpenFiles, LapsFrom: b.cfg.lapsFrom, ThroughMin: b.cfg.ThroughMin,
+		ProducerBytes: b.cfg.ProducerBytes / int64(n),
 	}, n, b.known())
 	if err != nil {
 		return err

@@ -62,6 +62,7 @@ type Config struct {
 
 	MemoryBytes     int64  // off-heap memory of all cores
 	CacheBytes      int64  // cache.bytes: written chunks kept for readers, all cores
+	ProducerBytes   int64  // producer.memory.bytes: heap for the state of idempotent producers, all cores; 0: any
 	JournalFile     int64  // bytes of one journal file
 	JournalDir      string // journal.dir: of the journal files; "": in DataDir
 	JournalMaxBytes int64  // all cores together, but segment.JournalFiles for each

@@ -184,6 +184,7 @@ func (c *Core) figuresOf(apis int) status.Core {
 	s.JournalBacklog, s.JournalLimit = st.JournalUsed, st.JournalTotal
 	s.CacheBytes, s.CacheLimit = st.CacheBytes, c.cfg.CacheBytes/int64(c.cfg.Journals)
 	s.Partitions, s.Waits = st.Logs, st.Waits
+	s.Producers = status.Producers(st.Producers)
 	cl := &st.Cleaner
 	s.Cleaner = status.Cleaner{
 		Runs: cl.Runs, Failed: cl.Failed, Swaps: cl.Swaps, ReadBytes: cl.ReadBytes,

@@ -92,7 +92,7 @@ func (s *Shard) busyNow() bool {
 		return true
 	case s.checkpoint.state == checkpointIdle && s.checkpointDue():
 		return true
-	case s.fl.ready():
+	case s.fl.ready(), s.producers.Due():
 		return true
 	case s.checkpoint.state == checkpointIdle && s.cut.busy():
 		return true

@@ -17,6 +17,7 @@ import (
 	"millrace/segment/journal"
 	"millrace/segment/manifest"
 	"millrace/segment/partdir"
+	"millrace/segment/producer"
 	"millrace/segment/readcache"
 	"millrace/segment/recovery"
 	"millrace/segment/reuse"
@@ -282,6 +283,7 @@ func (s *Shard) init(o *Options, core, cores int, epoch uint64, pool *arena.Pool
 	}
 	s.logs = map[protocol.TopicPartition]*Log{}
 	s.files = openFiles{work: &s.work, most: max(o.OpenFiles/cores, 8)}
+	s.producers.Most = int(o.ProducerBytes / producer.HeapBytes)
 	s.checkpoint.snapshot = s.newSnapshot()
 	s.checkpoint.number = firstCheckpoint
 	s.recovering = true

@@ -46,6 +46,7 @@ func (r *replayer) run(all []journal.Chain) error {
 			if err := in.Commit(c); err != nil {
 				return err
 			}
+			r.s.producers.Trim(r.now) // the journal has those, too, that were forgotten
 			r.progress.Add(c.Size())
 			if oneReader && (i+1 == len(chain.Commits) || chain.Commits[i+1].File != c.File) {
 				r.fs.Uncache(c.File.Name) // tails take its pages: new ones may be dear

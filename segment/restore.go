@@ -7,7 +7,6 @@ import (
 	"millrace/internal/mutant"
 	"millrace/segment/beside"
 	"millrace/segment/manifest"
-	"millrace/segment/producer"
 )
 
 // restore takes over a checkpoint's record; it says which rule is broken.
@@ -43,7 +42,7 @@ func (l *Log) restore(r *manifest.Record) string {
 		return "producers"
 	}
 	if mutant.ForgetProducers {
-		l.producers = producer.State{}
+		l.producers.Reset()
 	}
 	if err := l.epochs.Decode(r.Epochs); err != nil {
 		return "epochs"

@@ -377,6 +377,7 @@ func (s *Shard) leave(l *Log) {
 	delete(s.logs, l.TP)
 	delete(s.cut.clearing, l)
 	s.list[l.slot] = nil
+	s.producers.Leave(&l.producers)
 	s.stats.Logs--
 	if l.awaited {
 		l.awaited = false

@@ -19,6 +19,7 @@ import (
 	"millrace/segment/journal"
 	"millrace/segment/manifest"
 	"millrace/segment/partdir"
+	"millrace/segment/producer"
 	"millrace/segment/readcache"
 	"millrace/segment/removal"
 )
@@ -47,6 +48,7 @@ type Shard struct {
 	checkpoint checkpointer
 	rd         reader
 	retention  retention
+	producers  producerBudget
 	rm         removal.Queue
 	verify     verifier
 	reserve    reserve
@@ -110,6 +112,7 @@ type Stats struct {
 	Aside       int  // logs that are set aside
 	Waits       bool // for room, as a rule
 	Cleaner     CleanerStats
+	Producers   producer.Stats
 }
 
 // Turn ends a turn: at most one group commit goes out, and what of flushing, cold
@@ -123,6 +126,7 @@ func (s *Shard) Turn(now clock.Now, out *Effects) {
 		s.takeReleased()
 		s.makeJournal()
 		s.retentionTurn()
+		s.producersTurn()
 		s.relocateTurn()
 		s.moveTurn()
 		s.truncateTurn()
@@ -329,6 +333,7 @@ func (s *Shard) Create(tp protocol.TopicPartition, topic string, cfg LogConfig) 
 func (s *Shard) enter(l *Log) {
 	l.slot = len(s.list)
 	s.list = append(s.list, l)
+	s.producers.Join(&l.producers)
 	s.stats.Logs++
 }
 
@@ -487,7 +492,7 @@ func (s *Shard) Stats() Stats {
 	st.JournalTotal, st.JournalUsed = s.j.Size()
 	st.CacheBytes, st.TailCopied = s.mem.bytes, s.mem.copied
 	st.OpenFiles, st.Waits = s.files.open, s.waits.since != 0
-	st.Cleaner, st.readStats = s.clean.stats, s.rd.stats
+	st.Cleaner, st.readStats, st.Producers = s.clean.stats, s.rd.stats, s.producers.Stats()
 	for _, l := range s.list {
 		if l != nil {
 			st.DirtyBytes += l.tail.end - l.flushedAbs

@@ -43,6 +43,8 @@ type Options struct {
 	LapsFrom    int   // logs of a core from which on its checkpoints go in laps, default 512
 	ColdRate    int64 // bytes a second that all cores read of old data beside writers, default readcache.DefaultRate
 
+	ProducerBytes int64 // of the heap, for the state of idempotent producers; no limit by default
+
 	Log *slog.Logger
 	Now func() clock.Now // for Open only
 

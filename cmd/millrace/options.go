@@ -95,7 +95,10 @@ func (s settings) cluster(c *engine.Config) error {
 // memory shares the host's, or takes what is given as long as every core can work with it.
 func (s settings) memory(o *options, usable int64) error {
 	c := &o.engine
-	c.MemoryBytes = defaultMemory(usable, c.Cores)
+	c.MemoryBytes, c.ProducerBytes = defaultMemory(usable, c.Cores), usable/producerShare
+	if err := number(s, setProducers, &c.ProducerBytes, 1<<20, math.MaxInt64); err != nil {
+		return err
+	}
 	if _, given := s[setMemory]; !given {
 		o.memoryFloor = memoryFloor(usable, c.Cores)
 		return checkMemory(usable, c.Cores)

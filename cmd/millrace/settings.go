@@ -38,6 +38,7 @@ const (
 	setThrough    = "write.through.min.bytes"  // batches that may be written once
 	setMemory     = "memory.bytes"             // off-heap memory, all cores
 	setGroups     = "group.memory.bytes"       // what consumer groups may hold of the heap, all cores
+	setProducers  = "producer.memory.bytes"    // and idempotent producers
 	setSeries     = admin.SeriesSetting        // metrics of each kind of which there may be any number
 	setStall      = "request.stall.ms"         // for so long a request need not come on
 	setPeers      = "peers"                    // the peer ports of a cluster
@@ -59,7 +60,7 @@ var own = map[string]bool{
 	setGroups: true, setSeries: true, setStall: true, setAudit: true, setThrough: true, setColdRate: true,
 	setTokens: true, setReaders: true, setAdmins: true, setHosts: true, setConsole: true, setRegistry: true,
 	setPeers: true, setPeerBind: true, setPeerSelf: true, setSecret: true,
-	setPeerProtocol: true, setAdminProtocol: true,
+	setPeerProtocol: true, setAdminProtocol: true, setProducers: true,
 }
 
 // prefixed is the second spelling of the own names, for files that keep vendors apart.

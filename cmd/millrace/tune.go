@@ -24,14 +24,15 @@ func ownMemory() memory {
 // Shares of the usable memory, and how much of it a core should have to take a few of the
 // largest requests.
 const (
-	memoryShare  = 2         // 1/2 off-heap at most, while nobody else wants it
-	floorShare   = 8         // 1/8 of it is not given up
-	cacheShare   = 3         // 2/3 keeps written data for readers
-	fullCore     = 256 << 20 // two requests of socket.request.max.bytes and room to work
-	heapShare    = 4         // soft limit of the Go heap
-	leastHeap    = 24 << 20
-	ballastShare = 128
-	mostBallast  = 64 << 20
+	memoryShare   = 2         // 1/2 off-heap at most, while nobody else wants it
+	floorShare    = 8         // 1/8 of it is not given up
+	cacheShare    = 3         // 2/3 keeps written data for readers
+	fullCore      = 256 << 20 // two requests of socket.request.max.bytes and room to work
+	heapShare     = 4         // soft limit of the Go heap
+	producerShare = 10        // with its checkpoints and garbage, the state of producers stays within that
+	leastHeap     = 24 << 20
+	ballastShare  = 128
+	mostBallast   = 64 << 20
 	// gcPercent of the ballast and of what lives may be garbage: thousands of partitions have a heap that counts.
 	gcPercent = 50
 )

@@ -229,6 +229,13 @@ func (e *emitter) core(c *status.Core, id string) {
 	now("storage_waiting", "1 while storage waits for room, and refuses records once the journal is full.", waits)
 	now("journal_backlog_bytes", "Journal bytes not yet covered by a checkpoint.", c.JournalBacklog)
 	now("journal_limit_bytes", "Most bytes the journal may hold.", c.JournalLimit)
+	e.memory(c, id)
+}
+
+func (e *emitter) memory(c *status.Core, id string) {
+	count := func(name, help string, v uint64) { e.counter("millrace_"+name, help, float64(v), "core", id) }
+	now := func(name, help string, v int64) { e.gauge("millrace_"+name, help, float64(v), "core", id) }
+
 	now("cache_bytes", "Memory that keeps written data for readers.", c.CacheBytes)
 	now("cache_limit_bytes", "Most bytes the cache may hold.", c.CacheLimit)
 	now("pinned_bytes", "Memory held by sends in flight.", c.PinnedBytes)
@@ -236,6 +243,12 @@ func (e *emitter) core(c *status.Core, id string) {
 	now("arena_limit_bytes", "Most off-heap memory that may be held.", c.ArenaLimit)
 	now("group_memory_bytes", "Memory held by consumer groups, by estimate.", c.GroupBytes)
 	now("group_memory_limit_bytes", "Most memory that consumer groups may hold.", c.GroupLimit)
+
+	p := &c.Producers
+	now("producer_memory_bytes", "Memory held for idempotent producers, by estimate.", p.Bytes)
+	now("producer_memory_limit_bytes", "Most memory for idempotent producers.", p.Limit)
+	count("producers_evicted_total", "States of a producer in a partition, forgotten for want of room.", p.Evicted)
+	count("producers_evicted_active_total", "Of these, those that were used within 15 minutes.", p.EvictedActive)
 }
 
 // work counts what costs time on every host, however fast it is.

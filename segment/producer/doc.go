@@ -22,8 +22,8 @@
 //	I1  Batches of an entry are in order of offset, at most Window of them.
 //	I2  Note of what was noted before changes nothing: replaying a log that overlaps
 //	    a checkpoint is safe.
-//	I3  From MaxProducers on, the one longest unseen makes room, if I6 allows. Then, and
-//	    after its expiry, a retry can no longer be told from a new batch.
+//	I3  From MaxProducers on, the one longest unseen makes room, if I6 allows; sooner for a Budget. Then,
+//	    and after its expiry, a retry can no longer be told from a new batch.
 //	I4  Check, and Note for a known producer, allocate nothing.
 //
 //	I5  After Truncate every client that obeys the window is judged as if what was cut had

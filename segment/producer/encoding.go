@@ -134,8 +134,8 @@ func (e *entry) decodeFixed(b []byte, format byte) (rest []byte, ok bool) {
 // Decode replaces the state by what Encode wrote. b must be used up exactly; after
 // an error the state is empty.
 func (s *State) Decode(b []byte) error {
-	if *s = (State{}); !s.decode(b) {
-		*s = State{}
+	if s.Reset(); !s.decode(b) {
+		s.Reset()
 		return ErrDamaged
 	}
 	return nil
@@ -170,7 +170,7 @@ func (s *State) decode(b []byte) (ok bool) {
 		if format < 5 && e.coordinator >= 0 {
 			s.markersEnd = s.end
 		}
-		s.push(s.insert(&e))
+		s.enter(&e)
 		before = e
 	}
 	if format < 3 {

@@ -67,6 +67,7 @@ type State struct {
 	end  int64 // one behind the last offset noted (I2)
 	idle list  // those without a transaction, the longest unseen first
 	table
+	member
 	txns
 }
 
@@ -191,9 +192,7 @@ func (s *State) seen(pid int64, epoch int16, offset, now int64) int32 {
 	if known {
 		s.touch(i, now)
 	} else {
-		i = s.add(pid)
-		s.at(i).epoch, s.at(i).seen = epoch, now
-		s.push(i)
+		i = s.add(pid, epoch, now)
 	}
 	e := s.at(i)
 	if e.epoch != epoch {
@@ -212,9 +211,7 @@ func (s *State) Await(pid int64, epoch int16, now int64) {
 	if _, known := s.find(pid); known || s.Len() >= MaxProducers && s.idle.first == 0 {
 		return // Check knows what comes next, or takes nobody new
 	}
-	i := s.add(pid)
-	s.at(i).epoch, s.at(i).seen = epoch, now
-	s.push(i)
+	s.add(pid, epoch, now)
 }
 
 // touch notes a sign of life.
@@ -273,20 +270,28 @@ func (s *State) each(f func(i int32)) {
 	}
 }
 
-// add makes an entry that is not yet in a list, if need be in place of the one
-// that was not seen for the longest time (I3).
-func (s *State) add(pid int64) int32 {
+// add makes an entry, if need be in place of the one that was not seen for the longest time (I3).
+func (s *State) add(pid int64, epoch int16, now int64) int32 {
 	if s.Len() >= MaxProducers && s.idle.first != 0 {
-		s.forget(s.idle.first - 1)
+		s.evict(now)
 	}
 	if mutant.EvictOpen && s.open.first != 0 {
 		s.forget(s.open.first - 1)
 	}
-	return s.insert(&entry{pid: pid, txnStart: -1, first: -1, coordinator: -1})
+	return s.enter(&entry{pid: pid, epoch: epoch, seen: now, txnStart: -1, first: -1, coordinator: -1})
+}
+
+// enter puts a new entry at the end of its list.
+func (s *State) enter(e *entry) int32 {
+	i := s.insert(e)
+	s.push(i)
+	s.budget.count(1)
+	return i
 }
 
 // forget may give its index to another entry.
 func (s *State) forget(i int32) {
+	s.budget.count(-1)
 	if s.unlink(i); s.remove(i) {
 		s.point(s.at(i), i+1, i+1)
 	}

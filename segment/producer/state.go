@@ -8,6 +8,12 @@ func (s *State) Len() int { return int(s.count) }
 // End is one behind the last offset noted.
 func (s *State) End() int64 { return s.end }
 
+// Reset makes it the state of an empty log, in the same Budget.
+func (s *State) Reset() {
+	s.budget.count(-s.Len())
+	*s = State{member: s.member}
+}
+
 // Expire forgets producers not seen for longer than expirationMillis
 // (producer.id.expiration.ms). Kafka goes by the newest record's timestamp, which
 // forgets a producer of old records at once; this goes by when the batch came.

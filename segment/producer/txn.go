@@ -217,9 +217,8 @@ func (s *State) reopen(end int64) {
 		s.decided = s.decided[:k]
 		i, known := s.find(d.pid)
 		if !known {
-			i = s.add(d.pid) // forgotten since
+			i = s.add(d.pid, d.epoch, 0) // forgotten since
 			s.at(i).first = d.first
-			s.push(i)
 		}
 		e := s.at(i)
 		if e.txnStart >= 0 {

@@ -5,12 +5,17 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"millrace/bench/process"
 	"millrace/internal/vfs"
+	"millrace/protocol/batch"
+	"millrace/test/wire"
 )
 
 // A broker in a group of its own, as under systemd, knows that group's limit. Readers that stand still are all
@@ -66,6 +71,59 @@ func TestWritersSocketsInACgroup(t *testing.T) {
 	})
 }
 
+// And producers that write once to each partition, whose states would be twice the limit. It starts again after a kill,
+// and knows the retry of another topic's producer that was there before them all.
+func TestShortLivedProducersInACgroup(t *testing.T) {
+	const limit, partitions, producers = 256 << 20, 250, 10_000
+	program := confined(t, limit)
+	onEngines(t, func(t *testing.T, io string) {
+		p := Start(t, t.TempDir(), "--io", io)
+		createTopic(t, client(t, p), "flooded", partitions, nil)
+		createTopic(t, client(t, p), "calm", 1, nil)
+		p.confine(t, program, io, limit)
+		p.firstBatches(t, "calm", 1, 1)
+		p.firstBatches(t, "flooded", partitions, producers)
+		if p.metric(t, "millrace_producers_evicted_active_total") == 0 ||
+			!strings.Contains(p.Log(), "too many producer ids") {
+			t.Error("nobody is told")
+		}
+		p.Kill()
+		p.serveConfined(t, program, io, limit)
+		if offset := p.firstBatches(t, "calm", 1, 1); offset != 0 {
+			t.Errorf("a retry was appended at %d", offset)
+		}
+		p.Stop(t)
+	})
+}
+
+// firstBatches has the producers 0 … n−1 send theirs to each partition, and returns the last offset.
+func (p *Process) firstBatches(t *testing.T, topic string, partitions, n int) (offset int64) {
+	const inFlight = 50
+	c, err := wire.Dial(p.Addr, 5*time.Minute)
+	must(t, err)
+	defer c.Close()
+	for id := range n + inFlight {
+		if id < n {
+			var b batch.Builder
+			b.Reset(batch.Options{Idempotent: true, ProducerID: int64(id)})
+			b.Add(time.Now().UnixMilli(), nil, nil, nil)
+			v, err := b.Finish()
+			must(t, err)
+			must(t, c.Send(produceOf(topic, slices.Repeat([][]byte{v}, partitions)...)))
+		}
+		if id >= inFlight {
+			resp, err := c.Take()
+			must(t, err)
+			for _, part := range resp.(*kmsg.ProduceResponse).Topics[0].Partitions {
+				if offset = part.BaseOffset; part.ErrorCode != 0 {
+					t.Fatalf("error code %d", part.ErrorCode)
+				}
+			}
+		}
+	}
+	return offset
+}
+
 const manySockets, socketBatch = 300, 1_500_000
 
 // inASmallGroup tests each engine with two such batches in "old", and less memory than one for each socket.
@@ -83,6 +141,10 @@ func inASmallGroup(t *testing.T, test func(*testing.T, *Process)) {
 // confine starts it again as a program that confined has made.
 func (p *Process) confine(t *testing.T, program, io string, limit int) {
 	p.Stop(t)
+	p.serveConfined(t, program, io, limit)
+}
+
+func (p *Process) serveConfined(t *testing.T, program, io string, limit int) {
 	var err error
 	p.Broker, err = process.Serve(t.Context(), program, p.Dir, "", readyWait, "--cores", "1", "--io", io)
 	must(t, err)

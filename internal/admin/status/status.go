@@ -179,6 +179,7 @@ type Core struct {
 	ArenaLimit     int64
 	GroupBytes     int64 // now: held by consumer groups, by estimate
 	GroupLimit     int64
+	Producers      Producers
 	Partitions     int    // now: logs owned by this core
 	Waits          bool   // now: its storage waits, for room as a rule
 	Rebalances     uint64 // of consumer groups, begun
@@ -204,6 +205,12 @@ type Copied struct {
 	Sent     uint64 // to sockets
 	Tail     uint64 // to the newest records of logs
 	Journal  uint64 // to the buffers of group commits
+}
+
+// Producers is the state that a core's partitions have of idempotent producers.
+type Producers struct {
+	Bytes, Limit           int64  // now, by estimate
+	Evicted, EvictedActive uint64 // before they expired; those of them that were seen within 15 minutes
 }
 
 // Cleaner is the compaction of one core's logs.
