@@ -61,6 +61,9 @@ func (c *Core) guardOffsets(req *kmsg.TxnOffsetCommitRequest, then func(c *Core,
 		TransactionalID: req.TransactionalID, Producer: req.ProducerID, Epoch: req.ProducerEpoch,
 		Partitions: []txn.Partition{where}, Verify: verify,
 	}, func(c *Core, codes []protocol.Code) {
+		if codes[0] == protocol.InvalidProducerIdMapping {
+			producers.Unguard(b.PID, t.Guard)
+		}
 		if part.epoch != epoch {
 			codes[0] = protocol.NotCoordinator
 		}

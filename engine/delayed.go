@@ -111,6 +111,9 @@ func (c *Core) askGuard(part *partition, b *delayedBatch, number uint32) {
 		if b.done, b.code = true, code; code == protocol.InvalidTxnState {
 			b.message = "Partition was not added to the transaction"
 		}
+		if code == protocol.InvalidProducerIdMapping {
+			part.Log.Producers().Unguard(b.view.ProducerID(), b.guard)
+		}
 		c.storeDelayed(part)
 	}
 	code := protocol.InvalidTxnState

@@ -9,6 +9,7 @@ import (
 	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/protocol/batch"
+	"millrace/segment/producer"
 )
 
 // txnClient is a transactional producer of the rig.
@@ -219,6 +220,25 @@ func TestLateBatches(t *testing.T) {
 	if got := codesOf(r.ask(c.fd, req)); got[0] != protocol.TransactionalIdAuthorizationFailed {
 		t.Error("without its id:", got)
 	}
+}
+
+// Producer ids that no coordinator knows leave nothing behind that would keep others out.
+func TestUnknownProducersTakeNoPlaces(t *testing.T) {
+	r := newRig(t, 1)
+	r.create("t", 1)
+	c := newTxnClient(r, r.connect(0), "honest", true)
+	stranger := newTxnClient(r, r.connect(0), "stranger", true)
+	try := func(c *txnClient, want protocol.Code) {
+		records, offsets := codesOf(r.ask(c.fd, c.request([]int32{0}, 1)))[0], c.commit("g", 1)
+		if records != want || offsets != want {
+			t.Fatalf("%s: %v and %v, want %v", c.id, records, offsets, want)
+		}
+	}
+	for range producer.MaxProducers {
+		stranger.pid++
+		try(stranger, protocol.InvalidProducerIdMapping)
+	}
+	try(c, protocol.None)
 }
 
 // A transaction whose client is gone is aborted when its time is up.

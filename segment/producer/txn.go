@@ -40,6 +40,7 @@ type guard struct {
 	anew   bool  // sequences of an unknown producer begin at 0: each transaction has an epoch of its own
 	lowest int32 // first sequence that has come: one above it is out of order
 	since  int64
+	takers int // calls of Guard, less those of Unguard
 }
 
 // Guard is taken before the coordinator is asked whether the partition belongs to the producer's
@@ -61,12 +62,25 @@ func (s *State) Guard(b Batch, anew bool, now int64) Guard {
 	case b.Epoch == g.epoch:
 		g.lowest = min(g.lowest, b.BaseSeq)
 	}
-	g.anew, g.since = anew, now
+	g.anew, g.since, g.takers = anew, now, g.takers+1
 	s.guards[b.PID] = g
 	if anew {
 		return g.token | guardAnew
 	}
 	return g.token
+}
+
+// Unguard gives a guard back whose producer the coordinator does not know. Nothing else would until it expires, and
+// such ids would take the places of all others. After other refusals it stays, for the order of what is sent again.
+func (s *State) Unguard(pid int64, token Guard) {
+	switch g := s.guards[pid]; {
+	case g.token != token&^guardAnew:
+	case g.takers > 1:
+		g.takers--
+		s.guards[pid] = g
+	default:
+		delete(s.guards, pid)
+	}
 }
 
 // CheckOwn judges a batch of a transaction that the broker itself writes for a producer: offsets

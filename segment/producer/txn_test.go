@@ -211,3 +211,16 @@ func TestMarkersOutlastTheirProducers(t *testing.T) {
 		t.Errorf("%d producers, markers end at %d: %v", s.Len(), s.markersEnd, err)
 	}
 }
+
+func TestAStrangerGivesOnlyItsOwnGuardBack(t *testing.T) {
+	var s State
+	b := txnBatch(1, 0, 0, 0)
+	earlier := s.Guard(b, false, 0)
+	s.EndTxn(marker(1, 0, 0), 0)
+	own := s.Guard(b, false, 0)
+	s.Unguard(1, earlier)
+	s.Unguard(1, s.Guard(b, true, 0))
+	if got := s.Check(b, own, 0).Code; got != Accept {
+		t.Error(got)
+	}
+}
