@@ -30,7 +30,7 @@ func (c *Core) produce(f *conn.Frame) {
 	c.net.Batches(f, rq.Partitions)
 	t := c.produces.take(c, rq)
 	t.parts = slices.Grow(t.parts, rq.Partitions) // at once: doubling leaves four times as much garbage
-	t.to, t.version, t.correlation = f.To, f.Version, f.Correlation
+	t.to, t.version, t.correlation, t.size = f.To, f.Version, f.Correlation, len(f.Body)
 	t.acks, t.timeout, t.host, t.pipelined = rq.Acks, rq.TimeoutMillis, f.Session.Host, f.Pipelined
 	t.txn, t.aligned = append(t.txn, rq.TransactionalID...), f.Aligned
 	if t.trace = nil; c.sampler != nil {
@@ -123,19 +123,8 @@ func (c *Core) start(t *produceTask) {
 		}
 	}
 	if s := &t.subs[c.id]; s.used {
-		c.admitSub(s)
+		c.produces.admit(c, s)
 	}
-}
-
-// admitSub appends the sub-request now, or holds what storage has no room for yet (I1: in
-// order). Local bytes must not be overwritten meanwhile, so the request is held with it.
-func (c *Core) admitSub(s *produceSub) {
-	s.open = 1
-	if !c.produces.held() && c.appendSub(s) {
-		return
-	}
-	c.holdRequest(s)
-	c.produces.wait(c, s)
 }
 
 // holdRequest keeps the bytes of a request until it is answered. For other cores they are held already.
@@ -185,6 +174,10 @@ func (c *Core) appendPart(s *produceSub, p *producePart) segment.Admission {
 	}
 	code, wait := c.mayStore(len(p.records))
 	if wait || part.mayTransform() && c.transforms.full(c) {
+		return segment.Wait
+	}
+	if s.task.size >= conn.HeavyFrom && code == protocol.None && !c.shard.TakeShare(len(p.records)) {
+		c.produces.forCommit, c.produces.commits = true, c.shard.Commits()
 		return segment.Wait
 	}
 	var v batch.View

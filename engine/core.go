@@ -264,7 +264,7 @@ func (c *Core) take(m message, from int) {
 	case msgConn:
 		c.net.Adopt(m.conn)
 	case msgProduce:
-		c.admitSub(m.produce)
+		c.produces.admit(c, m.produce)
 	case msgProduced:
 		c.produced(m.produce)
 	case msgRead:

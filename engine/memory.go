@@ -16,8 +16,8 @@ const pinPart = 8
 // noteShort tells all cores whether memory is short here. Who holds it may be a connection
 // of another core.
 func (c *Core) noteShort() {
-	short := c.net.Tight() || c.produces.held() || len(c.transforms.ready) > 0 || c.reads.pinned >= c.pinMax() ||
-		c.fetches.wide.crowded()
+	short := c.net.Tight() || c.produces.lacksRoom() || len(c.transforms.ready) > 0 ||
+		c.reads.pinned >= c.pinMax() || c.fetches.wide.crowded()
 	if short != c.short {
 		c.short = short
 		c.changed.short++

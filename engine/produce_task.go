@@ -36,6 +36,7 @@ type produceTask struct {
 	waits       bool          // one of the partitions is on its way to another core
 	trace       *sample.Trace // nil unless it is sampled; only its home looks into it
 	notBefore   clock.Instant // the latest of its sub-requests'
+	size        int           // of the request, in bytes
 	width       int           // that it was taken for
 }
 
@@ -87,11 +88,7 @@ type produceSub struct {
 // produceTable is a core's Produce requests.
 type produceTable struct {
 	spare spare.Sized[produceTask]
-	hold  []*produceSub // wait until storage admits them; in order
-	// A core's producers are not read while requests of its own are held, on whichever core. If only the owner's were
-	// left unread, those of the others would keep its hold filled, and it would never read again.
-	heldOf []int // by home core: how many of hold
-	heldAt int   // how many cores hold some of this one's
+	produceHold
 
 	flying [2]int // tasks that have begun, by age
 	age    uint8
@@ -100,7 +97,7 @@ type produceTable struct {
 }
 
 func (b *produceTable) init(c *Config) {
-	b.heldOf, b.spare.Most = make([]int, c.Cores), c.mostPartitions()
+	b.heldOf, b.queued, b.spare.Most = make([]int, c.Cores), map[sender]int{}, c.mostPartitions()
 }
 
 func (b *produceTable) take(c *Core, rq *hot.ProduceRequest) *produceTask {
@@ -182,37 +179,4 @@ func (t *produceTask) answerMax() int {
 		}
 	}
 	return n
-}
-
-// held says whether appends wait.
-func (b *produceTable) held() bool { return len(b.hold) > 0 }
-
-// behind says that some core's storage or helpers have no room for what this one's producers have sent.
-func (b *produceTable) behind() bool { return b.heldAt > 0 }
-
-// wait puts a sub-request at the end of hold.
-func (b *produceTable) wait(c *Core, s *produceSub) {
-	b.hold = append(b.hold, s)
-	if b.heldOf[s.home]++; b.heldOf[s.home] == 1 {
-		c.call(s.home, func(home *Core) { home.produces.heldAt++ })
-	}
-}
-
-// retry appends what storage admits now, in order.
-func (b *produceTable) retry(c *Core) {
-	n := 0
-	for ; n < len(b.hold); n++ {
-		home := b.hold[n].home // once appended, it may be on its way there
-		if !c.appendSub(b.hold[n]) {
-			break
-		}
-		if b.heldOf[home]--; b.heldOf[home] == 0 {
-			c.call(home, func(home *Core) { home.produces.heldAt-- })
-		}
-	}
-	if n > 0 {
-		rest := copy(b.hold, b.hold[n:])
-		clear(b.hold[rest:])
-		b.hold = b.hold[:rest]
-	}
 }

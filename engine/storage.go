@@ -121,6 +121,9 @@ func (p *partitions) wakes(now clock.Instant) clock.Instant {
 		if p.acks.ready(p.shard.Durable()) { // refused or sent again: no write will end in a turn for it
 			return now
 		}
+		if p.produces.forCommit && p.produces.commits != p.shard.Commits() { // the next is filled while it flies
+			return now
+		}
 		next = p.shard.Next()
 	}
 	if p.produces.held() || len(p.transforms.ready) > 0 {

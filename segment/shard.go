@@ -352,6 +352,12 @@ func (s *Shard) Admit(bytes int) Admission {
 	return s.admit(int64(bytes), total/keptBack)
 }
 
+// TakeShare says whether an admitted batch of a heavy producer is to be appended now, or when Commits has grown. Those
+// that may be written through need a queue.
+func (s *Shard) TakeShare(bytes int) bool {
+	return bytes >= s.o.ThroughMin || s.j.TakeShare(int64(bytes))
+}
+
 // AdmitInternal is Admit for internal topics: they may use most of what is kept back from
 // others.
 func (s *Shard) AdmitInternal(bytes int) Admission {

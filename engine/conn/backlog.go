@@ -10,8 +10,10 @@ import (
 // in order, for one frame each, hardly faster than a core receives: storage is behind again before many are (I13).
 
 const (
-	// heavyFrom is from how many bytes at a time a producer queues. Lighter ones go on whenever storage has room.
-	heavyFrom = 4 << 10
+	// HeavyFrom is from how many bytes at a time a producer queues. Lighter ones go on whenever storage has room,
+	// and for lightReads receives each time that it is behind. With more they could keep it so, and the queue waiting.
+	HeavyFrom  = 4 << 10
+	lightReads = 256
 	// callRate is the bytes a nanosecond that are called for; callMost is how many at a time, and what a frame counts
 	// with at most: its length is only its client's word.
 	callRate, callMost = 4, 4 << 20
@@ -22,9 +24,10 @@ const (
 
 // backlog is that queue.
 type backlog struct {
-	line queue.Queue[Ref]
-	paid clock.Instant // when what was called for has come, at callRate
-	look clock.Instant // when to look at it again
+	line  queue.Queue[Ref]
+	paid  clock.Instant // when what was called for has come, at callRate
+	look  clock.Instant // when to look at it again
+	light int           // of lightReads
 }
 
 // weight is how many bytes a producer is likely to bring when it is read.
@@ -36,11 +39,15 @@ func (s *Set) waitsForStorage(cn *Conn, behind bool) bool {
 	switch {
 	case !behind && !swollen && s.backlog.line.Len() == 0, in.called:
 		return false
-	case in.weight() < heavyFrom:
-		if behind {
+	case in.weight() < HeavyFrom:
+		if behind && s.backlog.light == lightReads {
 			s.pause(cn, PauseStorage)
+			return true
 		}
-		return behind
+		if behind {
+			s.backlog.light++
+		}
+		return false
 	}
 	if b := in.buf; swollen && in.wr == in.rd && b != nil && b.Mark == markLarge {
 		s.dropInput(cn)
@@ -53,6 +60,9 @@ func (s *Set) waitsForStorage(cn *Conn, behind bool) bool {
 // call has the next ones of the queue served.
 func (b *backlog) call(s *Set, behind bool) {
 	b.look, b.paid = s.now+retryPause, max(b.paid, s.now-callMost/callRate)
+	if !behind {
+		b.light = 0
+	}
 	for !behind && b.line.Len() > 0 && b.paid < s.now {
 		if cn := s.Find(b.line.Pop()); cn != nil {
 			b.paid += clock.Instant(min(cn.in.weight(), callMost) / callRate)

@@ -82,16 +82,25 @@ func TestPauses(t *testing.T) {
 		}
 	}
 	w := newWorld(t, 64<<20)
-	w.echo, w.behind = true, true
+	w.echo = true
 	a, b := w.connect(1), w.connect(2)
-	a.in, b.in = request(protocol.Produce, 1, "c", 10), request(protocol.Metadata, 1, "c", 10)
-	if w.run(); a.recv != nil || b.recv == nil || w.s.Figures().Waiting != 1 {
-		t.Error("while storage is behind, producers and nobody else are not read")
-	}
-	w.behind = false
-	w.now += retryPause + retryEach
-	if w.run(); a.recv == nil {
-		t.Error("storage has room, and the producer is not read")
+	for range 2 {
+		w.behind = true
+		for range lightReads {
+			a.in = request(protocol.Produce, 1, "c", 10)
+			if w.run(); a.recv == nil {
+				t.Fatal("a light producer is not read on")
+			}
+		}
+		a.in, b.in = request(protocol.Produce, 1, "c", 10), request(protocol.Metadata, 1, "c", 10)
+		if w.run(); a.recv != nil || b.recv == nil || w.s.Figures().Waiting != 1 {
+			t.Error("while storage stays behind, producers and nobody else are not read")
+		}
+		w.behind = false
+		w.now += retryPause + retryEach
+		if w.run(); a.recv == nil {
+			t.Error("storage has room, and the producer is not read")
+		}
 	}
 }
 

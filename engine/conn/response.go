@@ -11,6 +11,9 @@ import (
 // Ref names a response that is due. Its connection may be gone by the time it is ready.
 type Ref struct{ slot, gen, seq uint32 }
 
+// Conn is the same for all requests of a connection.
+func (r Ref) Conn() Ref { return Ref{r.slot, r.gen, 0} }
+
 // ref names the connection alone.
 func (cn *Conn) ref() Ref { return Ref{cn.slot, cn.gen, 0} }
 

@@ -205,7 +205,7 @@ type Figures struct {
 // Figures counts.
 func (s *Set) Figures() Figures {
 	f := Figures{
-		Live: s.live, Waiting: len(s.waiting) + s.backlog.line.Len() + s.deferred.count(),
+		Live: s.live, Waiting: len(s.waiting) + s.backlog.line.Len() + s.batches.line.Len() + s.deferred.count(),
 		Received: s.received + s.sealed.Held(), Responses: s.responses,
 		LargeWaiting: s.large.waiting, LargeBytes: s.large.held, Guests: s.guests.count, GuestBytes: s.guests.bytes,
 	}

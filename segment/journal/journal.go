@@ -148,6 +148,9 @@ type groupCommit struct {
 	number  uint64 // commits begun
 	commits uint64 // sequence of the last one that was sent
 
+	shared      int64  // bytes of TakeShare
+	sharedAfter uint64 // since that commit
+
 	off     int64 // of flying in its file
 	written int   // bytes of flying that are in the file
 	padded  int   // bytes of flying to write, with what it gathers

@@ -3,7 +3,7 @@ package main
 // limits are constants by file. None of them may matter for what is right, only for how quickly it is done.
 var limits = map[string]string{
 	"engine/admin/22_init_producer_id.go": "ProducerBlock=3",
-	"engine/conn/backlog.go":              "swollenFrom=256<<10 heavyFrom=256",
+	"engine/conn/backlog.go":              "swollenFrom=256<<10 HeavyFrom=256 lightReads=2",
 	"engine/conn/batches.go":              "manyBatches=1 turnBatches=2",
 	"engine/conn/large.go":                "turnMost=32<<10",
 	"engine/conn/output.go":               "sendMax=16<<10",
@@ -18,6 +18,7 @@ var limits = map[string]string{
 	"engine/group/coordinator.go":         "pieceMax=2<<10",
 	"engine/group/offset.go":              "fewTasks=2 fewOffsets=2 fewBytes=128",
 	"engine/peer/link.go":                 "copyBelow=128 largeFrom=4<<10",
+	"engine/produce_hold.go":              "aheadCredit=1<<10",
 	"engine/read_partition.go":            "coldMax=2 pinnedPiece=512 smallAnswer=2<<10",
 	"engine/read_plan.go":                 "turnPartitions=1",
 	"engine/read_watch.go":                "mostWatched=16 matchTries=1",
