@@ -36,6 +36,19 @@ func (b *brokers) groupLoads() []*record.Load {
 // withCrowd measures on a broker of its own, so that no load pays for what another one left, as sessions that expire.
 func (b *brokers) withCrowd(measure func(*crowd, context.Context, *procctl.Node, time.Duration) (figures, error)) func(
 	context.Context, *record.Experiment, *record.Load, *record.Variant, int) (*record.Sample, error) {
+	return b.onNewNode(func(ctx context.Context, n *procctl.Node, warm time.Duration) (figures, error) {
+		c, err := newCrowd(ctx, n.Addr)
+		if err != nil {
+			return nil, err
+		}
+		defer c.close()
+		return measure(c, ctx, n, warm)
+	})
+}
+
+// onNewNode measures a broker that is started for it, and says for how long to warm it.
+func (b *brokers) onNewNode(measure func(context.Context, *procctl.Node, time.Duration) (figures, error)) func(
+	context.Context, *record.Experiment, *record.Load, *record.Variant, int) (*record.Sample, error) {
 	return func(ctx context.Context, x *record.Experiment, l *record.Load, v *record.Variant, round int) (
 		*record.Sample, error) {
 		n := b.node(v, fmt.Sprintf("%s-%d", l.Name, round))
@@ -43,16 +56,11 @@ func (b *brokers) withCrowd(measure func(*crowd, context.Context, *procctl.Node,
 		if _, err := n.Start(ctx, procctl.Answers); err != nil {
 			return nil, err
 		}
-		c, err := newCrowd(ctx, n.Addr)
-		if err != nil {
-			return nil, err
-		}
-		defer c.close()
 		warm := crowdFor // memory is used for the first time
 		if v.JVM {
 			warm = max(warm, x.WarmJVM)
 		}
-		found, err := measure(c, ctx, n, warm)
+		found, err := measure(ctx, n, warm)
 		return &record.Sample{Figures: found}, err
 	}
 }

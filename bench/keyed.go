@@ -20,9 +20,8 @@ import (
 )
 
 const (
-	keyedTopic      = "keyed"
-	keyedPartitions = 500
-	keyedFor        = 15 * time.Second
+	keyedTopic = "keyed"
+	keyedFor   = 15 * time.Second
 	// neighbourPause is between an answer to the neighbour and its next request.
 	neighbourPause = 5 * time.Millisecond
 )
@@ -30,17 +29,22 @@ const (
 // keyed is a load of idempotent producers at full speed whose records have keys: each request has one record for each
 // partition. loadgen's raw client has one partition in a request, and whole clients would take both processors. The
 // latencies are those of a neighbour that writes to one partition, from when it sends.
-type keyed struct{ producers, inFlight int }
+type keyed struct {
+	name                string
+	producers, inFlight int
+	partitions          int32
+	value               int // bytes
+}
 
 func (b *brokers) keyedLoad(l keyed) *record.Load {
-	title := fmt.Sprintf("%d producers × %d requests of %d partitions, and a neighbour", l.producers, l.inFlight,
-		keyedPartitions)
-	return alone(0, fmt.Sprintf("keyed-%d", l.producers), title, "", both, b.withCrowd(l.measure),
+	title := fmt.Sprintf("%d producers × %d requests of %d partitions × %d B, and a neighbour", l.producers, l.inFlight,
+		l.partitions, l.value)
+	return alone(0, fmt.Sprintf("%s-%d", l.name, l.producers), title, "", both, b.onNewNode(l.measure),
 		goal(record.Messages), goal(record.CPUPerMillion), goal(record.P50), goal(record.P99), goal(record.Resident))
 }
 
-func (l keyed) measure(_ *crowd, ctx context.Context, n *procctl.Node, warm time.Duration) (figures, error) {
-	if err := n.CreateTopic(ctx, keyedTopic, keyedPartitions); err != nil {
+func (l keyed) measure(ctx context.Context, n *procctl.Node, warm time.Duration) (figures, error) {
+	if err := n.CreateTopic(ctx, keyedTopic, int(l.partitions)); err != nil {
 		return nil, err
 	}
 	ctx, stop := context.WithCancelCause(ctx)
@@ -50,11 +54,11 @@ func (l keyed) measure(_ *crowd, ctx context.Context, n *procctl.Node, warm time
 	fleet := make([]*keyedProducer, l.producers)
 	for i := range fleet {
 		var err error
-		if fleet[i], err = newKeyedProducer(ctx, n.Addr, keyedPartitions); err != nil {
+		if fleet[i], err = newKeyedProducer(ctx, n.Addr, l.partitions, l.value); err != nil {
 			return nil, err
 		}
 	}
-	neighbour, err := newKeyedProducer(ctx, n.Addr, 1)
+	neighbour, err := newKeyedProducer(ctx, n.Addr, 1, 100)
 	if err != nil {
 		return nil, err
 	}
@@ -86,17 +90,18 @@ type keyedProducer struct {
 	conn  *wire.Conn
 	req   *kmsg.ProduceRequest
 	next  batch.Options
+	value []byte
 	frame []byte
 }
 
 // newKeyedProducer has a connection until the context ends.
-func newKeyedProducer(ctx context.Context, addr string, partitions int32) (*keyedProducer, error) {
+func newKeyedProducer(ctx context.Context, addr string, partitions int32, value int) (*keyedProducer, error) {
 	conn, err := wire.Dial(addr, 5*time.Minute)
 	if err != nil {
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
-	p := &keyedProducer{conn: conn, req: kmsg.NewPtrProduceRequest()}
+	p := &keyedProducer{conn: conn, req: kmsg.NewPtrProduceRequest(), value: make([]byte, value)}
 	t := kmsg.ProduceRequestTopic{Topic: keyedTopic}
 	for i := range partitions {
 		t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: i})
@@ -117,7 +122,7 @@ func newKeyedProducer(ctx context.Context, addr string, partitions int32) (*keye
 func (p *keyedProducer) send() error {
 	var b batch.Builder
 	b.Reset(p.next)
-	b.Add(time.Now().UnixMilli(), make([]byte, 16), make([]byte, 100), nil)
+	b.Add(time.Now().UnixMilli(), make([]byte, 16), p.value, nil)
 	v, err := b.Finish()
 	for i := range p.req.Topics[0].Partitions {
 		p.req.Topics[0].Partitions[i].Records = v
@@ -151,7 +156,7 @@ func (p *keyedProducer) flood(inFlight int, stored *atomic.Int64) error {
 			if err := p.take(); err != nil {
 				return err
 			}
-			stored.Add(keyedPartitions)
+			stored.Add(int64(len(p.req.Topics[0].Partitions)))
 		}
 	}
 }
