@@ -170,6 +170,7 @@ func (j *Journal) begins() clock.Instant { return j.pace.next(j.issued, int(j.ga
 func (j *Journal) seal(g *commitBuf) {
 	f := j.cur
 	j.commits++
+	j.shared = 0
 	putHeader(g.mem[:g.n], j.o.Directory, &Header{
 		Mode: j.o.Durability, Journal: j.o.ID, Sequence: j.commits,
 		Entries: g.entries, Cores: uint16(j.o.Cores), body: g.crc, placed: uint32(g.placed / block),

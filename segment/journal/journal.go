@@ -147,9 +147,7 @@ type groupCommit struct {
 	durable Seq    // the last durable one
 	number  uint64 // commits begun
 	commits uint64 // sequence of the last one that was sent
-
-	shared      int64  // bytes of TakeShare
-	sharedAfter uint64 // since that commit
+	shared  int64  // bytes of TakeShare since then
 
 	off     int64 // of flying in its file
 	written int   // bytes of flying that are in the file
@@ -198,6 +196,9 @@ type Sent struct {
 func (j *Journal) Last() Sent {
 	return Sent{j.commits, j.padded, j.flying != nil, j.pace.rests(), j.issued.Add(paceOver)}
 }
+
+// unsent is how many bytes are in the gathering commit, or wait for one.
+func (j *Journal) unsent() int64 { return j.backlog + int64(j.gather.n+j.gather.placed) }
 
 // Quiet says that all entries are durable.
 func (j *Journal) Quiet() bool { return !j.Writing() && j.queue.Len() == 0 }

@@ -99,7 +99,7 @@ func (j *Journal) Room() int64 {
 	if j.cur != nil {
 		n += j.cur.left() - minRoom
 	}
-	return n - int64(j.gather.n+j.gather.placed) - j.backlog
+	return n - j.unsent()
 }
 
 // Position is where the next commit goes.

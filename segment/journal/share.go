@@ -10,10 +10,7 @@ const lightPart = 32
 // TakeShare says whether so many bytes of a heavy producer may be appended before the next commit is sent, and counts
 // them. Half a commit always may, however much others have appended.
 func (j *Journal) TakeShare(bytes int64) bool {
-	unsent, size := j.backlog+int64(j.gather.n+j.gather.placed), int64(len(j.gather.mem))
-	if j.sharedAfter != j.commits {
-		j.sharedAfter, j.shared = j.commits, 0
-	}
+	unsent, size := j.unsent(), int64(len(j.gather.mem))
 	if min(j.shared, unsent) > size/2 && unsent+bytes > size-size/lightPart {
 		return false
 	}

@@ -19,7 +19,7 @@ func (j *Journal) AppendThrough(l *Log, e *Entry, size int, pos, end int64) Seq 
 
 // Waiting is how many bytes are not durable.
 func (j *Journal) Waiting() int64 {
-	n := j.backlog + int64(j.gather.n+j.gather.placed)
+	n := j.unsent()
 	if j.flying != nil {
 		n += int64(j.padded)
 	}
