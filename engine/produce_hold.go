@@ -23,8 +23,8 @@ type produceHold struct {
 	forCommit bool   // in this turn there was room, but not in the next commit
 	commits   uint64 // how many were sent then
 
-	// A core's producers are not read while requests of its own are held, on whichever core. If only the owner's were
-	// left unread, those of the others would keep its hold filled, and it would never read again.
+	// A core's heavy producers are not read while requests of its own are held, on whichever core. If only the owner's
+	// were left unread, those of the others would keep its hold filled, and it would never read again.
 	heldOf []int // by home core: how many of hold
 	heldAt int   // how many cores hold some of this one's
 }
