@@ -4,6 +4,7 @@ import (
 	"millrace/internal/queue"
 	"millrace/protocol"
 	"millrace/protocol/batch"
+	"millrace/segment/beside"
 )
 
 // finding is one search by time.
@@ -46,8 +47,6 @@ type findResult struct {
 	offset, time int64
 	epoch        int32
 	code         protocol.Code
-	damaged      *seg // whose time index is, if rule says so
-	rule         string
 }
 
 // findTime searches the first record with a timestamp of at least ts. The answer
@@ -93,19 +92,41 @@ func (rd *reader) beginFinding(f *finding) {
 // is in memory, else by the file.
 func (rd *reader) findIn(f *finding, g *seg) {
 	f.from = max(g.base, f.start())
-	if from, ok := g.side.Time(f.ts); ok {
+	if from, ok := g.side.Time(&rd.of(g).times, f.ts); ok {
 		f.from = max(f.from, from)
 		rd.findFrom(f)
 		return
 	}
-	files, read, ts := rd.fs, g.sideReader(), f.ts
-	rd.job(jobFind, f, func() any {
-		off, rule, err := read.Time(files, ts)
-		if err != nil {
-			return findResult{code: protocol.KafkaStorageError}
-		}
-		return findResult{offset: off, damaged: g, rule: rule}
+	files, read := rd.fs, g.sideReader()
+	rd.job(jobTimes, f, func() any {
+		times, rule, err := read.Times(files)
+		return timesRead{g, times, rule, err}
 	})
+}
+
+// timesRead is what the job answers that reads a .timeindex.
+type timesRead struct {
+	seg   *seg
+	times beside.Times
+	rule  string // that the file breaks
+	err   error
+}
+
+// timesLoaded takes it, for later searches too.
+func (rd *reader) timesLoaded(f *finding, res timesRead) {
+	switch g := res.seg; {
+	case g.discarded():
+		f.base = -1 // what has taken its place is asked
+	case res.err != nil:
+		rd.findAnswer(f, findResult{code: protocol.KafkaStorageError})
+		return
+	case res.rule != "":
+		rd.mendTimes(g, res.rule)
+	default:
+		rd.tables.keepTimes(rd.of(g), res.times, rd.now)
+		f.from = max(f.from, res.times.Begin(f.ts))
+	}
+	rd.findFrom(f)
 }
 
 // findFrom looks at the batches from f.from on.
@@ -199,9 +220,6 @@ func findRecord(v batch.View, ts, start int64) findResult {
 
 // found takes a find job's answer: the record, or where to go on.
 func (rd *reader) found(f *finding, res findResult) {
-	if res.rule != "" {
-		rd.mendTimes(res.damaged, res.rule)
-	}
 	if res.found || res.code != protocol.None {
 		rd.findAnswer(f, res)
 		return

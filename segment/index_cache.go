@@ -31,7 +31,8 @@ type tableCache struct {
 // segTables is its entry for one segment.
 type segTables struct {
 	loaded  *beside.Tables
-	counted int64 // bytes
+	times   beside.Times // if somebody has searched
+	counted int64        // bytes
 	used    clock.Instant
 	cached  list.Elem[segReads]
 }
@@ -43,27 +44,39 @@ func newTableCache(memory int64) tableCache {
 func (c *tableCache) keep(x *segReads, t *beside.Tables, now clock.Instant) {
 	x.loaded = t
 	c.count(x)
-	c.use(x, now)
+	c.renew(x, now)
+}
+
+func (c *tableCache) keepTimes(x *segReads, t beside.Times, now clock.Instant) {
+	x.times = t
+	c.count(x)
+	c.renew(x, now)
 }
 
 // count is called when tables have changed.
 func (c *tableCache) count(x *segReads) {
-	n := x.loaded.Bytes()
+	n := x.times.Bytes()
+	if x.loaded != nil {
+		n += x.loaded.Bytes()
+	}
 	c.bytes, x.counted = c.bytes+n-x.counted, n
 }
 
 // use notes a reading. False: there are no tables.
 func (c *tableCache) use(x *segReads, now clock.Instant) bool {
-	if x.loaded == nil {
-		return false
+	if x.cached.In() {
+		c.renew(x, now)
 	}
+	return x.loaded != nil
+}
+
+func (c *tableCache) renew(x *segReads, now clock.Instant) {
 	x.used = now
 	c.all.Renew(x, &x.cached)
-	return true
 }
 
 func (c *tableCache) drop(x *segReads) {
-	if x.loaded != nil {
+	if x.cached.In() {
 		c.all.Remove(&x.cached)
 		c.bytes -= x.counted
 		x.segTables = segTables{}

@@ -42,6 +42,7 @@ const (
 	jobComplete
 	jobIndex
 	jobFind
+	jobTimes
 	jobAborts
 	jobRemove
 	jobStep

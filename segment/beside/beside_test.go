@@ -169,16 +169,18 @@ func (r *rig) lookups() {
 // times looks for times: no record that is young enough lies before what is answered.
 func (r *rig) times() {
 	r.t.Helper()
+	var times Times
 	greatest, _ := r.f.MaxTime()
 	for ts := greatest + 1; len(r.at) > 0 && ts > 1_700_000_000_000; ts -= 1 + r.rng.Int64N(200) {
-		from, ok := r.f.Time(ts)
+		from, ok := r.f.Time(&times, ts)
 		if !ok {
 			read := r.f.Reader(r.place.Dir, r.log)
 			var rule string
 			var err error
-			if from, rule, err = read.Time(r.disk, ts); rule != "" || err != nil {
+			if times, rule, err = read.Times(r.disk); rule != "" || err != nil {
 				r.t.Fatal(rule, err)
 			}
+			from = times.Begin(ts)
 		}
 		for i, at := range r.at {
 			if v := batch.View(r.bytes[at:]); r.first[i]+int64(v.LastOffsetDelta()) < from && v.MaxTimestamp() >= ts {
@@ -270,8 +272,8 @@ func TestDamage(t *testing.T) {
 			if ending == partdir.Times {
 				broken = 0 // only who searches by time reads it
 				read := r.f.Reader(r.place.Dir, r.log)
-				from, rule, err := read.Time(r.disk, 1<<60)
-				if from != r.log.Base || rule == "" || err != nil {
+				times, rule, err := read.Times(r.disk)
+				if from := times.Begin(1 << 60); from != r.log.Base || rule == "" || err != nil {
 					t.Fatalf("damage %d: search from %d, %q, %v", n, from, rule, err)
 				}
 				if news, now := r.f.Damaged(true); !news || !now {

@@ -159,22 +159,6 @@ func (r *Reader) readSums(files vfs.FS) (t checksum.Table, rule string, err erro
 	return t, rule, err
 }
 
-// Time looks ts up in .timeindex: where to begin looking for a record with at least that time.
-// A damaged one, which breaks rule, only costs a longer search.
-func (r *Reader) Time(files vfs.FS, ts int64) (offset int64, rule string, err error) {
-	x, rule, err := r.readTimes(files)
-	var offsets index.Offsets
-	if rule == "" && err == nil && r.sums && r.filed.offsets > sparseTimes*r.filed.times {
-		if all, broken, err := r.readOffsets(files); broken == "" && err == nil { // else Load will tell
-			offsets = all
-		}
-	}
-	return timeBegins(&x, offsets, ts), rule, err
-}
-
-// With sparseTimes entries of .index for one of .timeindex, a search saves more of the log than it reads of .index.
-const sparseTimes = 32
-
 // rebuild walks the log, whose batches are believed if their CRC is right and their
 // offsets grow, and makes anew what stands beside it.
 func (r *Reader) rebuild(owners *partdir.Owners, files vfs.FS, l *Loaded) error {

@@ -53,23 +53,3 @@ func (f *Files) Piece(t *Tables, pos, size, end int64) (checksum.Piece, bool) {
 	}
 	return p, ok
 }
-
-// Time is where to begin looking for the first record with at least that timestamp. False: the
-// file has to be asked (Reader.Time).
-func (f *Files) Time(ts int64) (offset int64, ok bool) {
-	found, _ := f.times.Lookup(ts - 1)
-	return timeBegins(&f.times, f.offsets, ts), found != index.NoTime || f.filed.times == 0
-}
-
-// timeBegins is Time by entries of the same stretch of a log; offsets may be empty. The last time below ts may have
-// been reached long before the next one. But with each entry of .index goes one of .timeindex if the greatest time has
-// grown (Files.enter): up to the last one before ts is reached, every batch is older.
-func timeBegins(times *index.Times, offsets index.Offsets, ts int64) int64 {
-	_, from := times.Lookup(ts - 1)
-	offsets.TruncateTo(times.Reached(ts))
-	if n := offsets.Entries(); n > 0 && ts > 0 { // in a file an entry for 0 may pass for none
-		older, _ := offsets.At(n - 1)
-		from = max(from, older+1)
-	}
-	return from
-}

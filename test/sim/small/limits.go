@@ -34,7 +34,7 @@ var limits = map[string]string{
 	"engine/txn/ids.go":                   "idsLow=1",
 	"engine/xcore.go":                     "queueSlots=2",
 	"raftmeta/controller/controller.go":   "electionsMax=1",
-	"segment/beside/load.go":              "sparseTimes=0",
+	"segment/beside/times.go":             "sparseTimes=0",
 	"segment/beside/pending.go":           "leastPending=32",
 	"segment/checkpointer.go":             "walkLogs=1 walkBytes=1<<10 partBytes=4<<10",
 	"segment/checksum/checksum.go":        "PieceBytes=2<<10",
