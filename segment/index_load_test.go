@@ -58,14 +58,15 @@ func TestTablesFollowTheirSegment(t *testing.T) {
 	}
 }
 
-// loadCounter counts how often tables are loaded.
+// loadCounter counts how often files of one kind are loaded.
 type loadCounter struct {
 	vfs.FS
-	loads int
+	ending string
+	loads  int
 }
 
 func (c *loadCounter) ReadFile(name string) ([]byte, error) {
-	if strings.HasSuffix(name, partdir.Sums) {
+	if strings.HasSuffix(name, c.ending) {
 		c.loads++
 	}
 	return c.FS.ReadFile(name)
@@ -77,7 +78,7 @@ func TestTablesStayWhileTheyAreRead(t *testing.T) {
 	const logs, batches = 12, 6
 	r := newRig(t, 0)
 	r.topic(1, logs, DefaultConfig())
-	files := &loadCounter{FS: r.fs}
+	files := &loadCounter{FS: r.fs, ending: partdir.Sums}
 	r.use = files
 	r.open()
 	for _, l := range r.shards[0].Logs() {

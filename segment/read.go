@@ -11,7 +11,6 @@ import (
 	"millrace/internal/queue"
 	"millrace/internal/vfs"
 	"millrace/protocol"
-	"millrace/segment/checksum"
 	"millrace/segment/manifest"
 	"millrace/segment/partdir"
 	"millrace/segment/readcache"
@@ -72,6 +71,7 @@ type segReads struct {
 	cold    readcache.File // what was read back of the .log
 	pages   *filePages     // of the .log, when some were wanted
 	mapped  list.Elem[segReads]
+	runs    runs
 	direct  bool       // pages are not to be had of it
 	waiting []*reading // for that, or for the index
 
@@ -103,6 +103,7 @@ type reading struct {
 	committed   bool             // aborted transactions are asked for, too
 	within      bool             // the first batch, too, has to be within max
 	steady      bool             // it goes on where another ended: read ahead
+	run         int64            // bytes that its reader has had in a row
 	crowded     bool             // it is one of so many that what it leaves is gone when its reader comes again
 	buf         *readcache.Buf   // that it waits for; nil: for the segment's index
 	need        int64            // position up to which it waits for bytes
@@ -116,13 +117,6 @@ type reading struct {
 // answerTurns more are taken for an answer beside writers. A turn checks so little then that requests for as little
 // would cost more than their bytes.
 const answerTurns = 3
-
-// hint remembers where a cold read ended, so that the next goes on without an index.
-type hint struct {
-	seg    *seg
-	offset int64
-	pos    int64
-}
 
 const (
 	// An answer of small batches ends with a piece if that leaves it short by no more than this part: then neither it
@@ -271,6 +265,9 @@ func (rd *reader) advance(r *reading) (how outcome) {
 	if r.pos < 0 && !rd.locate(r) {
 		return readWaits
 	}
+	if r.find != nil {
+		r.run = 0 // wherever it begins
+	}
 	return rd.scan(r)
 }
 
@@ -278,12 +275,12 @@ func (rd *reader) advance(r *reading) (how outcome) {
 func (rd *reader) locate(r *reading) bool {
 	g := r.seg
 	if h := rd.hint(g, r.from); h.seg == g && h.offset == r.from {
-		r.pos, r.exact, r.steady = h.pos, true, true
+		r.pos, r.exact, r.steady, r.run = h.pos, true, true, h.run
 		return true
 	}
-	r.exact = false
+	r.exact, r.run = false, rd.of(g).runs.before(r.from)
 	if r.from <= g.base {
-		r.pos, r.exact, r.steady = 0, true, true
+		r.pos, r.exact, r.steady, r.run = 0, true, true, fromBegin
 		return true
 	}
 	if r.find != nil {
@@ -302,7 +299,7 @@ func (rd *reader) locate(r *reading) bool {
 	// The index names a batch before the one that is wanted. If a piece ends between, that one need not be read.
 	if p, known := g.side.Piece(rd.of(g).loaded, pos, g.size, g.end); known && p.Next <= r.from && p.End < g.size {
 		pos, exact = p.End, true
-	} else if known && r.find != nil { // in one read
+	} else if known && r.run == 0 { // in one read
 		pos, exact = p.Begin, true
 	}
 	r.pos, r.exact = pos, exact
@@ -314,11 +311,6 @@ func (rd *reader) awaitIndex(r *reading) {
 	x := rd.of(r.seg)
 	x.waiting = append(x.waiting, r)
 	rd.loadIndex(r.seg)
-}
-
-// hint is where a read that begins at offset would have been noted.
-func (rd *reader) hint(g *seg, offset int64) *hint {
-	return &rd.hints[uint64(g.base*31+offset)*0x9e3779b97f4a7c15>>56]
 }
 
 // scan goes from r.pos on over whatever is in memory, checks it, and answers with
@@ -427,11 +419,9 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 	// other's place for ever, or two windows be looked at in turn.
 	pins := x.cold.Pin(nil, unit, h.need)
 	if buf == nil {
-		buf = rd.readMore(g, readcache.Want{
-			Pos: h.missing, Need: h.need, Wish: rd.wish(r, from), Limit: rd.scanner.tail, Begun: len(pins) > 0,
-			Exact: r.crowded,
-		})
-		if buf == nil {
+		w := rd.want(r, from, h)
+		w.Begun = len(pins) > 0
+		if buf = rd.readMore(g, w); buf == nil {
 			readcache.Unpin(pins)
 			return needMemory
 		}
@@ -444,30 +434,10 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 	return readWaits
 }
 
-// wish is up to where bytes are worth reading for an answer that begins at from. Among many readings that is no more
-// than this answer can have and one read brings, in whole pieces, since only those can be checked.
-func (rd *reader) wish(r *reading, from int64) int64 {
-	g, end := r.seg, from+int64(r.max)
-	switch {
-	case r.find != nil: // as a rule it ends in the piece where it begins
-		p, _ := rd.scanner.piece(from)
-		return max(p.End, from+checksum.PieceBytes)
-	case !r.crowded && r.steady:
-		return g.size
-	case !r.crowded: // the answer may begin at the end of the first piece, and end at the begin of the last
-		return end + 2*checksum.PieceBytes
-	}
-	end = min(end, floor(from)+min(int64(rd.budget.Slice), rd.cache.BufSize()))
-	if p, known := rd.scanner.piece(end); known {
-		return p.Begin
-	}
-	return end
-}
-
 // readFound answers with [from, to) of the segment, which ends below the offset next.
 func (rd *reader) readFound(r *reading, from, to, next int64) outcome {
 	g := r.seg
-	*rd.hint(g, next) = hint{seg: g, offset: next, pos: to}
+	rd.noteRun(r, from, to, next)
 	k := len(rd.extents)
 	rd.extents = rd.scanner.extents(rd.extents, from, to)
 	rd.passed(g, from, to)
@@ -483,29 +453,11 @@ func (rd *reader) readFound(r *reading, from, to, next int64) outcome {
 	} else {
 		rd.results = append(rd.results, res)
 	}
-	if r.steady && !r.crowded {
+	if r.steady && !r.crowded && !rd.seeks(r) {
 		rd.readAhead(r.log, g, to)
 	}
 	rd.freeReading(r)
 	return readOver
-}
-
-// readAhead begins to read what follows the bytes that a steady reader has come to.
-func (rd *reader) readAhead(l *Log, g *seg, pos int64) {
-	if buf := rd.of(g).cold.At(pos); buf != nil {
-		pos = buf.End()
-	}
-	limit, _ := l.memoryOf(g)
-	if pos >= limit {
-		if g = l.after(g); g == nil {
-			return
-		}
-		pos = 0
-		limit, _ = l.memoryOf(g)
-	}
-	if pos < limit && rd.of(g).cold.At(pos) == nil && rd.cache.MayReadAhead() {
-		rd.readMore(g, readcache.Want{Pos: pos, Wish: limit, Limit: limit, Ahead: true})
-	}
 }
 
 // readOn: this segment has nothing for the reading from p on.
@@ -521,7 +473,7 @@ func (rd *reader) readOn(r *reading, p int64) outcome {
 	if n == nil {
 		return rd.answer(r, protocol.None)
 	}
-	r.seg, r.pos, r.exact, r.steady = n, 0, true, true // its last records were compacted away
+	r.seg, r.pos, r.exact, r.steady, r.run = n, 0, true, true, fromBegin // its last records were compacted away
 	if r.find != nil {
 		r.seg, r.pos = nil, -1
 	}

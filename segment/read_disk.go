@@ -14,6 +14,7 @@ type fill struct {
 	seg  *seg
 	buf  *readcache.Buf
 	load readcache.Load // of its read in flight
+	seek bool           // nothing is read beyond its window
 }
 
 // readMore begins to read something of a segment's file. nil: no memory now.
@@ -21,7 +22,7 @@ func (rd *reader) readMore(g *seg, w readcache.Want) *readcache.Buf {
 	x := rd.of(g)
 	if rd.usePages(g, x, &w) {
 		buf := rd.cache.AddWindow(&x.cold, rd.window, w)
-		rd.fills.Push(fill{seg: g, buf: buf})
+		rd.fills.Push(fill{seg: g, buf: buf, seek: w.Seek})
 		return buf
 	}
 	buf := rd.cache.Add(&x.cold, w)

@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"slices"
+
 	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/segment/partdir"
@@ -64,10 +66,15 @@ func (rd *reader) usePages(g *seg, x *segReads, w *readcache.Want) bool {
 // pagesPay says whether a window is better than a buffer. Writers wait longer behind its read than behind small ones,
 // so beside them it is only for what is read again: later readers then leave them the disk altogether.
 func (rd *reader) pagesPay(x *segReads, w *readcache.Want) bool {
-	if !rd.budget.Alone() {
-		return rd.cache.ComesAgain(&x.cold, w.Pos)
-	}
 	little := w.Exact && w.Wish-w.Pos < rd.cache.BufSize()/4
+	switch {
+	case w.Jumped && little:
+		return rd.cache.Sought(&x.cold, w.Pos, w.Wish-w.Pos)
+	case !rd.budget.Alone():
+		return rd.cache.ComesAgain(&x.cold, w.Pos)
+	case w.Seek:
+		return !little && rd.cache.ReadLately(&x.cold, w.Pos)
+	}
 	// A file's first window lies in several extents (seg.wish): who begins hundreds would spend seconds on them.
 	again, first := x.cold.WasRead(w.Pos), w.Exact && w.Pos < rd.window
 	return !little && (again || !first) && rd.price.Pays(again)
@@ -99,7 +106,7 @@ func (rd *reader) fillWindow(f fill) {
 	spent, drop := rd.recycle()
 	// Behind what is written the kernel would fill pages with zeros.
 	alone := rd.budget.Alone()
-	ahead := alone && (f.seg.finished() || off+n+aheadWindows*rd.window <= f.seg.size)
+	ahead := alone && !f.seek && (f.seg.finished() || off+n+aheadWindows*rd.window <= f.seg.size)
 	rd.job(jobFill, f, func() any {
 		drop() // on this thread, which then finds those pages first
 		w, err := p.Fill(off, n, ahead)
@@ -173,9 +180,18 @@ func (rd *reader) looked(f fill, here bool) {
 		rd.wake(f.seg, f.buf, protocol.None)
 	case f.buf.Lost() > mostLost:
 		rd.readDirect(f.seg, f.buf)
+	case rd.onlySought(f):
+		rd.giveUp(f.seg, f.buf)
 	default:
 		rd.fills.Push(f)
 	}
+}
+
+// onlySought says that no consumer waits for a window that the kernel has taken back. One that was just filled is
+// filled again all the same: else mostLost would not end a reading that loses one after the other.
+func (rd *reader) onlySought(f fill) bool {
+	consumes := func(r *reading) bool { return r.buf == f.buf && !rd.seeks(r) }
+	return f.buf.Rested(rd.now) && !slices.ContainsFunc(rd.of(f.seg).waiting, consumes)
 }
 
 // passed is told what a reader was given. A window that nobody has read before is told to the kernel as the

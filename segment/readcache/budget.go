@@ -160,9 +160,9 @@ func (b *Budget) Room() bool { return int(b.flying) < b.Reads*smallReads }
 
 // Sent takes a read of n bytes from the credit. Its load is for Done.
 func (b *Budget) Sent(n int) Load {
-	small, load := b.Slice/smallReads, Load(1)
-	if n > small {
-		load = smallReads
+	small, load := b.Slice/smallReads, Load(smallReads)
+	if n < b.Slice/2 {
+		load = Load(max(n/small, 1))
 	}
 	if b.beside {
 		b.spent += int64(n)

@@ -136,7 +136,9 @@ func TestReadersAlone(t *testing.T) {
 
 // Beside writers one read is in flight, or as many small ones as have its bytes.
 func TestSmallReadsGoTogether(t *testing.T) {
-	for size, want := range map[int]int{4096: smallReads, besideSlice / smallReads: smallReads, besideSlice / 2: 1} {
+	for size, want := range map[int]int{
+		4096: smallReads, besideSlice / smallReads: smallReads, besideSlice / 4: 4, besideSlice / 2: 1,
+	} {
 		b := budgetOf(DefaultRate)
 		b.Turn(5*ms, Writers{Now: true, Last: 5 * ms})
 		var flying []Load

@@ -48,6 +48,8 @@ type past struct {
 	from, given, to int32
 	windows         uint8 // that were made for it; the count stops at its end
 	gone            reuse.Mark
+
+	sought, soughtSince int64 // bytes that were read for who had jumped there; from when on, by Cache.loaded
 }
 
 const pastPiece = 1 << 20
@@ -66,6 +68,26 @@ func (c *Cache) ComesAgain(f *File, pos int64) bool {
 	}
 	since := c.loaded - f.past[pos/pastPiece].read
 	return since > c.limit()/2 && since <= c.pool.Budget()
+}
+
+// ReadLately says that the page cache could still have what lies at pos, had it been read through it.
+func (c *Cache) ReadLately(f *File, pos int64) bool {
+	return f.WasRead(pos) && c.loaded-f.past[pos/pastPiece].read <= c.pool.Budget()
+}
+
+// Sought counts n bytes at pos that are wanted by who has jumped there. True: as many were as a window would have
+// brought there, and in less time than the page cache keeps one.
+func (c *Cache) Sought(f *File, pos, n int64) bool {
+	f.remember(int(pos / pastPiece))
+	p := &f.past[pos/pastPiece]
+	if p.sought == 0 || c.loaded-p.soughtSince > c.pool.Budget() {
+		p.sought, p.soughtSince = 0, c.loaded
+	}
+	if p.sought += n; p.sought <= pastPiece {
+		return false
+	}
+	p.sought = 0 // if the kernel does not keep it, the next has to be earned too
+	return true
 }
 
 // InReach says that the page cache could still have what was last read of a file.

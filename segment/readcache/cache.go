@@ -48,13 +48,15 @@ func New(pool *arena.Pool, evict func() bool) Cache { return Cache{pool: pool, e
 
 // Want says what of a file is to be read.
 type Want struct {
-	Pos   int64 // the first byte that is missing
-	Need  int64 // where the batch ends that it belongs to
-	Wish  int64 // up to here more will be asked for
-	Limit int64 // where the file's bytes end
-	Begun bool  // the reader holds some of that batch, or of what is checked with it
-	Ahead bool  // nobody waits for it
-	Exact bool  // the wish is of use, and no more: others take the cache before this reader is back
+	Pos    int64 // the first byte that is missing
+	Need   int64 // where the batch ends that it belongs to
+	Wish   int64 // up to here more will be asked for
+	Limit  int64 // where the file's bytes end
+	Begun  bool  // the reader holds some of that batch, or of what is checked with it
+	Ahead  bool  // nobody waits for it
+	Exact  bool  // the wish is of use, and no more: others take the cache before this reader is back, if it ever is
+	Seek   bool  // the reader has had little in a row,
+	Jumped bool  // or nothing
 }
 
 // BufSize is the largest usual size of a buffer.

@@ -88,6 +88,9 @@ func (f *File) Retire(pos int64) (b *Buf, mem []byte) {
 	return b, b.mem.Mem
 }
 
+// Rested says that the window was filled a while ago.
+func (b *Buf) Rested(now clock.Instant) bool { return now > b.summed.Add(sumsLast) }
+
 // Lost is how often in a row the kernel took the window back.
 func (b *Buf) Lost() int { return b.lost }
 
@@ -104,7 +107,7 @@ const sumsLast = 2 * time.Second
 // show ends what Hide began.
 func (b *Buf) show(now clock.Instant) {
 	b.have, b.filling, b.looked = b.end, false, now
-	if now > b.summed.Add(sumsLast) {
+	if b.Rested(now) {
 		b.sums = nil
 	}
 }
