@@ -119,10 +119,10 @@ func newKeyedProducer(ctx context.Context, addr string, partitions int32, value 
 	}
 }
 
-func (p *keyedProducer) send() error {
+func (p *keyedProducer) send(millis int64) error {
 	var b batch.Builder
 	b.Reset(p.next)
-	b.Add(time.Now().UnixMilli(), make([]byte, 16), p.value, nil)
+	b.Add(millis, make([]byte, 16), p.value, nil)
 	v, err := b.Finish()
 	for i := range p.req.Topics[0].Partitions {
 		p.req.Topics[0].Partitions[i].Records = v
@@ -149,7 +149,7 @@ func (p *keyedProducer) take() error {
 // flood ends with an error only, that of its closed connection at the latest.
 func (p *keyedProducer) flood(inFlight int, stored *atomic.Int64) error {
 	for sent := 1; ; sent++ {
-		if err := p.send(); err != nil {
+		if err := p.send(time.Now().UnixMilli()); err != nil {
 			return err
 		}
 		if sent >= inFlight {
@@ -165,7 +165,7 @@ func (p *keyedProducer) flood(inFlight int, stored *atomic.Int64) error {
 func (p *keyedProducer) probe(length time.Duration) (micros []float64, err error) {
 	for end := time.Now().Add(length); err == nil && time.Now().Before(end); time.Sleep(neighbourPause) {
 		began := time.Now()
-		if err = p.send(); err == nil {
+		if err = p.send(time.Now().UnixMilli()); err == nil {
 			err = p.take()
 		}
 		micros = append(micros, float64(time.Since(began).Microseconds()))

@@ -127,6 +127,8 @@ const (
 	StartKilled   = "start after kill -9"
 	OffsetsBehind = "committed offsets there, after the first answer"
 	Creation      = "creation of the partitions"
+	Lookup50      = "p50 of lookups"
+	Lookup99      = "p99 of lookups"
 	Joining       = "10 000 members join and have their partitions"
 	Heartbeats    = "CPU with heartbeats of 10 000 members"
 	Commits       = "commits of an offset per second of the broker's CPU"
@@ -218,6 +220,8 @@ var Figures = []Figure{
 	{ManyShare, Throughput, "", true, false, nil},
 	{SpreadShare, Throughput, "", true, false, nil},
 	{Beside, Latency, "", false, true, nil},
+	{Lookup50, Latency, "us", false, true, nil},
+	{Lookup99, Latency, "us", false, true, nil},
 	{AfterStart, Latency, "us", false, true, nil},
 	{BesideRoll, Latency, "us", false, true, nil},
 	{BesideRetention, Latency, "us", false, true, nil},
