@@ -2,6 +2,7 @@ package engine
 
 import (
 	"strings"
+	"time"
 
 	"millrace/engine/conn"
 	"millrace/engine/session"
@@ -88,6 +89,9 @@ func (t *fetchTask) free(c *Core) {
 
 // close is part of reader: the session's next request may come in.
 func (t *fetchTask) close(c *Core) {
+	if cn := c.net.Find(t.to); cn != nil {
+		cn.Fetched = c.now.Mono
+	}
 	if t.watches.waiting == &t.readPlan {
 		t.watches.waiting = nil
 	}
@@ -124,11 +128,27 @@ func (c *Core) fetch(f *conn.Frame) {
 	t.minBytes = min(int(max(rq.MinBytes, 0)), t.maxBytes)
 	t.deadline = c.now.Mono.Add(c.fetches.wide.wait(t, rq.MaxWaitMillis))
 	t.waits, t.watches = t.minBytes > 0 && rq.MaxWaitMillis > 0, c.watchesOf(cn)
-	t.watches.waiting = &t.readPlan
+	t.watches.waiting, t.fillUntil = &t.readPlan, c.now.Mono.Add(t.fillTime(c, cn))
 	if t.ticketed {
 		t.joinSession(c)
 	}
 	c.reads.start(c, &t.readPlan)
+}
+
+// A client that is back within fillLeast loses little by short answers. Newer records of its other partitions wait
+// while one is filled, so that is not begun after fillMost.
+const fillLeast, fillMost = time.Millisecond, 200 * time.Millisecond
+
+// fillTime is how long reads from the disk may go on for a whole answer: as long as to ask again would take the
+// client, or as it has said that it waits for much.
+func (t *fetchTask) fillTime(c *Core, cn *conn.Conn) (d time.Duration) {
+	if cn.Fetched > 0 {
+		d = c.now.Mono.Sub(cn.Fetched) - fillLeast
+	}
+	if t.minBytes > smallAnswer {
+		d = max(d, t.deadline.Sub(c.now.Mono))
+	}
+	return min(d, fillMost)
 }
 
 // ask is part of reader: the partitions are the session's active ones.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -222,5 +223,24 @@ func readsNotAhead(t *testing.T, fetch func(r *rig, parts, most int) (bytes int)
 	sum := fetch(r, parts, 5*each/2)
 	if read := int(r.cores[0].shard.Stats().ColdBytes); sum < each || read < sum || read > 4*each {
 		t.Errorf("%d bytes were read for an answer of %d", read, sum)
+	}
+}
+
+// A client gets all that it asks for if it takes long to come again, or has said that it waits for much.
+func TestColdAnswersAreFilled(t *testing.T) {
+	const whole = 3 * coldBatch
+	for name, k := range map[string]struct {
+		away   time.Duration
+		least  int32
+		filled bool
+	}{"near": {0, 1, false}, "far": {time.Second, 1, true}, "patient": {0, whole, true}} {
+		r, fd, _ := coldRig(t, 1)
+		r.ask(fd, coldFetch(1, 0, 100, 100))
+		r.now.Mono = r.now.Mono.Add(k.away)
+		f := coldFetch(1, 2, 50<<20, whole+1000)
+		f.MinBytes, f.MaxWaitMillis = k.least, 500
+		if _, sum := sizes(t, r.ask(fd, f), 2); sum >= whole != k.filled {
+			t.Errorf("%s: %d bytes", name, sum)
+		}
 	}
 }

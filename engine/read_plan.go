@@ -27,6 +27,7 @@ type readPlan struct {
 	sealed    bool          // the answer is encrypted
 	rack      []byte        // of the client, if that matters
 	deadline  clock.Instant // then the answer is what there is
+	fillUntil clock.Instant // see segment.Among.Until
 	timer     heap.Slot     // of the deadline
 	pending   int           // parts being read
 	out       int           // remote parts that must come back before the plan is free

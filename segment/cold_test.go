@@ -96,6 +96,7 @@ func TestColdReads(t *testing.T) {
 					}
 					if _, where := c.log.Locate(q.from, q.limit, 1, false, nil); where == Cold {
 						others := Among{Logs: 1000 * (n % 2), Follows: q.within}
+						others.Until = c.now.Mono.Add(time.Duration(n%3) * time.Second)
 						open[s.ReadAmong(c.log, q.from, q.limit, q.most, false, others)] = q
 						cold++
 					}

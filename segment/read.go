@@ -45,6 +45,7 @@ type reader struct {
 	segs          map[*seg]*segReads
 	tables        tableCache
 	finds         findings
+	partials      partials
 
 	cache  readcache.Cache
 	budget readcache.Budget
@@ -110,6 +111,7 @@ type reading struct {
 	pins        []*readcache.Buf // that must stay meanwhile
 	turns       int              // that it has gone on for although it had found something
 	lacked      int64            // the position that it last waited for although it had
+	parts       parts
 	find        *finding
 	next        *reading
 }
@@ -147,7 +149,7 @@ func (rd *reader) newReading(l *Log, from, limit int64, max int) *reading {
 	} else {
 		rd.spare = r.next
 	}
-	*r = reading{log: l, from: from, limit: limit, max: max, pos: -1}
+	*r = reading{log: l, from: from, limit: limit, max: max, pos: -1, parts: r.parts}
 	rd.readings++
 	rd.queue.Push(r)
 	return r
@@ -246,6 +248,9 @@ func (rd *reader) advance(r *reading) (how outcome) {
 		if !rd.findPlace(r) {
 			return readOver
 		}
+	}
+	if r.hasParts() && (r.seg.gone || r.parts.from < l.marks.Start) {
+		rd.dropParts(r)
 	}
 	switch {
 	case l.dropped:
@@ -395,7 +400,7 @@ func (r *reading) endsBefore(h *batchAt, first int64) bool {
 	case first >= 0:
 		return h.pos+h.size-first > int64(r.max)
 	}
-	return r.within && h.after > r.from && h.size > int64(r.max)
+	return (r.within || r.hasParts()) && h.after > r.from && h.size > int64(r.max)
 }
 
 // awaitBytes wants what is missing of the batch at p. Who has found something answers
@@ -423,6 +428,9 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 		w.Begun = len(pins) > 0
 		if buf = rd.readMore(g, w); buf == nil {
 			readcache.Unpin(pins)
+			if r.hasParts() {
+				return rd.answerParts(r) // they may be what it would wait for
+			}
 			return needMemory
 		}
 	}
@@ -434,36 +442,10 @@ func (rd *reader) awaitBytes(r *reading, first, next, p int64, h *batchAt) outco
 	return readWaits
 }
 
-// readFound answers with [from, to) of the segment, which ends below the offset next.
-func (rd *reader) readFound(r *reading, from, to, next int64) outcome {
-	g := r.seg
-	rd.noteRun(r, from, to, next)
-	k := len(rd.extents)
-	rd.extents = rd.scanner.extents(rd.extents, from, to)
-	rd.passed(g, from, to)
-	if at := g.keptAt(from); at > 0 {
-		rd.reuse.Read(at, to-from)
-	}
-	res := Result{
-		ID: r.id, Extents: rd.extents[k:len(rd.extents):len(rd.extents)],
-		Offset: -1, Time: -1, Epoch: -1,
-	}
-	if r.committed && r.log.aborts {
-		rd.ofCommitted(r, res, next)
-	} else {
-		rd.results = append(rd.results, res)
-	}
-	if r.steady && !r.crowded && !rd.seeks(r) {
-		rd.readAhead(r.log, g, to)
-	}
-	rd.freeReading(r)
-	return readOver
-}
-
 // readOn: this segment has nothing for the reading from p on.
 func (rd *reader) readOn(r *reading, p int64) outcome {
 	g := r.seg
-	if p < g.size {
+	if p < g.size || r.hasParts() {
 		return rd.answer(r, protocol.None) // nothing whole below the limit
 	}
 	if r.find != nil {
@@ -495,21 +477,9 @@ func (rd *reader) complain(text string, args ...any) {
 	rd.seldom.Say(rd.now, text, rd.log.Error, text, args...)
 }
 
-// answer ends a reading without bytes.
-func (rd *reader) answer(r *reading, code protocol.Code) outcome {
-	if r.find != nil {
-		rd.findAnswer(r.find, findResult{code: code})
-	} else {
-		rd.results = append(rd.results,
-			Result{ID: r.id, Code: code, Offset: -1, Time: -1, Epoch: -1})
-	}
-	rd.freeReading(r)
-	return readOver
-}
-
 func (rd *reader) freeReading(r *reading) {
 	readcache.Unpin(r.pins)
 	rd.readings--
-	*r = reading{next: rd.spare}
+	*r = reading{next: rd.spare, parts: parts{extents: r.parts.extents}}
 	rd.spare = r
 }

@@ -184,6 +184,9 @@ func (rd *reader) reads(l *Log) bool {
 
 // release gives everything back (Close).
 func (rd *reader) release() {
+	for r := rd.partials.all.First(); r != nil; r = rd.partials.all.First() {
+		rd.dropParts(r)
+	}
 	rd.cache.Close()
 	for _, x := range rd.segs {
 		if x.pages != nil && x.pages.users == 0 {

@@ -254,16 +254,18 @@ func (s *Shard) Read(l *Log, from, limit int64, max int, committed bool) (id uin
 	return s.rd.read(l, from, limit, max, committed).id
 }
 
-// Among says what else the reader of a log reads.
+// Among says what else the reader of a log reads, and how long it has for all that.
 type Among struct {
 	Logs    int  // that it is behind on and takes in turn, on any shard: among many, nothing is read ahead
 	Follows bool // others come first in its answer: the read brings nothing if the first batch is larger than max
+
+	Until clock.Instant // it would rather wait until then than get less than max
 }
 
 // ReadAmong is Read for one of several logs.
 func (s *Shard) ReadAmong(l *Log, from, limit int64, max int, committed bool, others Among) (id uint32) {
 	r := s.rd.read(l, from, limit, max, committed)
-	r.within, r.crowded = others.Follows, s.rd.cache.Crowded(others.Logs)
+	r.within, r.crowded, r.parts.until = others.Follows, s.rd.cache.Crowded(others.Logs), others.Until
 	return r.id
 }
 

@@ -47,11 +47,12 @@ type Conn struct {
 	repeatable *repeatable // or nil
 
 	// What handlers remember of a connection.
-	Failures  uint64 // those that the last Fetch was told of
-	Watches   any    // what its fetches have left with other cores
-	ToldReset bool   // it has set offsets from outside a group, and the log says so
-	View      any    // its rights, as engine/authz keeps them
-	Left      any    // Set.Released has it when the connection is over
+	Failures  uint64        // those that the last Fetch was told of
+	Fetched   clock.Instant // when its answer was out; 0: there was none
+	Watches   any           // what its fetches have left with other cores
+	ToldReset bool          // it has set offsets from outside a group, and the log says so
+	View      any           // its rights, as engine/authz keeps them
+	Left      any           // Set.Released has it when the connection is over
 
 	// Of its login.
 	Login    any   // the state of engine/sasl, while it is open

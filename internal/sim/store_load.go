@@ -348,7 +348,8 @@ func (c *shardCore) fetch(p *part, from int64, most int, cur *cursor) {
 		}
 	case segment.Cold:
 		s.check(len(c.extents) == 0, "%v: cold with extents", p)
-		id := c.shard.Read(p.log, from, m.High, most, false)
+		until := s.w.Now().Mono.Add(time.Duration(most%3) * 50 * time.Millisecond)
+		id := c.shard.ReadAmong(p.log, from, m.High, most, false, segment.Among{Until: until})
 		c.reads = append(c.reads, &read{id: id, p: p, from: from, limit: m.High, max: most, cursor: cur})
 		if cur != nil {
 			cur.busy = true

@@ -51,6 +51,7 @@ var limits = map[string]string{
 	"segment/memory.go":           "keptAlways=64<<10 manyChunks=16",
 	"segment/move.go":             "moveBehind=8<<10",
 	"segment/producer/table.go":   "blockEntries=2",
+	"segment/read_answer.go":      "partsShare=64",
 	"segment/read_pages.go":       "spentWindows=1 mostLost=1",
 	"segment/readcache/buf.go":    "pastPiece=32<<10",
 	"segment/readcache/cache.go":  "least=128<<10 fewBufs=2",
