@@ -64,7 +64,7 @@ func (b *brokers) partitionLoads() []*record.Load {
 		b.backlog("backlog", manyTitle, "5000"),
 		b.backlog("backlog-1000", "1 000 partitions, 1 MB an answer,", "500", "--fetch-bytes", "1MiB"),
 		b.deepBacklog("32"), b.deepBacklog("300"), b.smallBatches(),
-		b.seekLoad("offset", history.byOffset), b.seekLoad("time", history.byTime),
+		b.seekLoad("offset", history.byOffset), b.seekLoad("time", history.byTime), b.distantLoad(),
 		b.followed("sparse", "200 messages/s over 3 000 partitions, fetched in a session"),
 		b.followed("sparse-full", "200 messages/s over 3 000 partitions, fetched without a session"),
 		b.followed("all-cores", "1 000 messages/s over 64 partitions, one consumer"),

@@ -119,19 +119,26 @@ func (h history) client(addr string, find lookup, length time.Duration) (micros 
 
 // byOffset fetches one batch.
 func (h history) byOffset(conn *wire.Conn, partition int32, offset int64) error {
+	_, err := h.fetch(conn, partition, offset, 1)
+	return err
+}
+
+// fetch is the offset behind an answer of so many bytes at most.
+func (h history) fetch(conn *wire.Conn, partition int32, offset int64, most int32) (int64, error) {
 	req, want := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	want.Partition, want.FetchOffset, want.PartitionMaxBytes = partition, offset, 1
+	want.Partition, want.FetchOffset, want.PartitionMaxBytes = partition, offset, most
 	req.Version, req.MinBytes, req.MaxWaitMillis = 11, 1, 10_000
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: h.topic, Partitions: []kmsg.FetchRequestTopicPartition{want}}}
 	resp, err := conn.Ask(req)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	got := resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
-	if len(got.RecordBatches) < seekValue || batch.View(got.RecordBatches).BaseOffset() != offset {
-		return fmt.Errorf("offset %d was not fetched: %v", offset, kerr.ErrorForCode(got.ErrorCode))
+	v := batch.View(got.RecordBatches)
+	if len(v) < seekValue || v.BaseOffset() != offset {
+		return 0, fmt.Errorf("offset %d was not fetched: %v", offset, kerr.ErrorForCode(got.ErrorCode))
 	}
-	return nil
+	return offset + int64(len(v))/v.WholeSize(), nil
 }
 
 // byTime is a consumer's offsetsForTimes.
@@ -149,4 +156,42 @@ func (h history) byTime(conn *wire.Conn, partition int32, offset int64) error {
 		return fmt.Errorf("offset %d was found for %d: %v", got.Offset, offset, kerr.ErrorForCode(got.ErrorCode))
 	}
 	return nil
+}
+
+// distantTrip is how long a consumer in another region takes to ask again.
+const distantTrip = 20 * time.Millisecond
+
+// distantLoad is such a consumer that is behind on one partition, with Kafka's limit of 1 MiB, beside a small producer.
+func (b *brokers) distantLoad() *record.Load {
+	measure := b.afresh("distant", func(ctx context.Context, p *phases, _ *record.Load) (*record.Sample, error) {
+		old := history{"distant", seekBatches / 3, time.Now().UnixMilli() - seekBatches*seekMillis}
+		if err := errors.Join(old.write(ctx, p.n), p.n.CreateTopic(ctx, keyedTopic, 1)); err != nil {
+			return nil, err
+		}
+		writer, err := newKeyedProducer(ctx, p.n.Addr, 1, 100)
+		if err != nil {
+			return nil, err
+		}
+		defer writer.conn.Close()
+		dropCache(ctx, p.c)
+		var at int64
+		read := make(chan error)
+		go func() {
+			_, err := old.client(p.n.Addr, func(h history, conn *wire.Conn, _ int32, _ int64) (err error) {
+				at, err = h.fetch(conn, 0, at, 1<<20)
+				time.Sleep(distantTrip)
+				return err
+			}, 2*seekFor)
+			read <- err
+		}()
+		micros, err := writer.probe(2 * seekFor)
+		err = errors.Join(err, <-read)
+		slices.Sort(micros)
+		return &record.Sample{Figures: figures{
+			record.OldBytes: float64(at*seekValue) / (2 * seekFor).Seconds(), record.P50: micros[len(micros)/2],
+			record.P99: micros[len(micros)*99/100],
+		}}, err
+	})
+	return alone(0, "distant", "a consumer 20 ms away that is behind on one partition, beside a producer", "", both,
+		measure, goal(record.OldBytes), goal(record.P50), goal(record.P99))
 }
