@@ -128,27 +128,27 @@ func (c *Core) fetch(f *conn.Frame) {
 	t.minBytes = min(int(max(rq.MinBytes, 0)), t.maxBytes)
 	t.deadline = c.now.Mono.Add(c.fetches.wide.wait(t, rq.MaxWaitMillis))
 	t.waits, t.watches = t.minBytes > 0 && rq.MaxWaitMillis > 0, c.watchesOf(cn)
-	t.watches.waiting, t.fillUntil = &t.readPlan, c.now.Mono.Add(t.fillTime(c, cn))
+	t.watches.waiting, t.gatherUntil = &t.readPlan, c.now.Mono.Add(t.gatherTime(c, cn))
 	if t.ticketed {
 		t.joinSession(c)
 	}
 	c.reads.start(c, &t.readPlan)
 }
 
-// A client that is back within fillLeast loses little by short answers. Newer records of its other partitions wait
-// while one is filled, so that is not begun after fillMost.
-const fillLeast, fillMost = time.Millisecond, 200 * time.Millisecond
+// A client that is back within gatherLeast loses little by short answers. Newer records of its other partitions wait
+// while one is gathered, so that is not begun after gatherMost.
+const gatherLeast, gatherMost = time.Millisecond, 200 * time.Millisecond
 
-// fillTime is how long reads from the disk may go on for a whole answer: as long as to ask again would take the
+// gatherTime is how long reads from the disk may go on for a whole answer: as long as to ask again would take the
 // client, or as it has said that it waits for much.
-func (t *fetchTask) fillTime(c *Core, cn *conn.Conn) (d time.Duration) {
+func (t *fetchTask) gatherTime(c *Core, cn *conn.Conn) (d time.Duration) {
 	if cn.Fetched > 0 {
-		d = c.now.Mono.Sub(cn.Fetched) - fillLeast
+		d = c.now.Mono.Sub(cn.Fetched) - gatherLeast
 	}
 	if t.minBytes > smallAnswer {
 		d = max(d, t.deadline.Sub(c.now.Mono))
 	}
-	return min(d, fillMost)
+	return min(d, gatherMost)
 }
 
 // ask is part of reader: the partitions are the session's active ones.

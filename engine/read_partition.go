@@ -143,7 +143,7 @@ func (b *readTable) beginCold(c *Core, s *readSub, i int, limit int64, most int,
 		s.deferred++
 		return
 	}
-	others := segment.Among{Logs: s.plan.behind, Follows: !first, Until: s.plan.fillUntil}
+	others := segment.Among{Logs: s.plan.behind, Follows: !first, Until: s.plan.gatherUntil}
 	id := c.shard.ReadAmong(r.part.Log, r.offset, limit, max(most, 1), r.stable, others)
 	c.results[id] = waiter{part: r.part, sub: s, read: i}
 	s.cold++

@@ -12,30 +12,30 @@ import (
 // connection's core. Which partitions they are, when there is enough and how that is answered is its
 // reader's.
 type readPlan struct {
-	reader    reader
-	subs      []*readSub   // by core; made when first needed
-	order     []readRef    // in which their reads were named
-	width     int          // how many partitions its reader may name
-	asked     int          // bytes, by the limits of those
-	behind    int          // see allot
-	watches   *coreWatches // of its connection, or nil
-	state     planState
-	waits     bool // for a first byte at least, and has watches: they may stand in
-	maxBytes  int
-	minBytes  int           // with fewer its reader has not enough, unless a partition fails
-	followers bool          // may be read
-	sealed    bool          // the answer is encrypted
-	rack      []byte        // of the client, if that matters
-	deadline  clock.Instant // then the answer is what there is
-	fillUntil clock.Instant // see segment.Among.Until
-	timer     heap.Slot     // of the deadline
-	pending   int           // parts being read
-	out       int           // remote parts that must come back before the plan is free
-	late      bool          // the deadline passed while reading
-	deferred  bool          // some reads are
-	again     bool          // a partition moved on since it was read
-	widened   bool          // the reader has more partitions than it has named
-	recalled  bool          // the parts must come back, to be sent elsewhere
+	reader      reader
+	subs        []*readSub   // by core; made when first needed
+	order       []readRef    // in which their reads were named
+	width       int          // how many partitions its reader may name
+	asked       int          // bytes, by the limits of those
+	behind      int          // see allot
+	watches     *coreWatches // of its connection, or nil
+	state       planState
+	waits       bool // for a first byte at least, and has watches: they may stand in
+	maxBytes    int
+	minBytes    int           // with fewer its reader has not enough, unless a partition fails
+	followers   bool          // may be read
+	sealed      bool          // the answer is encrypted
+	rack        []byte        // of the client, if that matters
+	deadline    clock.Instant // then the answer is what there is
+	gatherUntil clock.Instant // see segment.Among.Until
+	timer       heap.Slot     // of the deadline
+	pending     int           // parts being read
+	out         int           // remote parts that must come back before the plan is free
+	late        bool          // the deadline passed while reading
+	deferred    bool          // some reads are
+	again       bool          // a partition moved on since it was read
+	widened     bool          // the reader has more partitions than it has named
+	recalled    bool          // the parts must come back, to be sent elsewhere
 }
 
 // reader is a request that reads by a plan.

@@ -61,18 +61,18 @@ func (f *File) WasRead(pos int64) bool {
 }
 
 // ComesAgain says that only the page cache would serve who wants what lies at pos: since it was last read more has come
-// from the disk than buffers can hold, but no more than the core's memory could. That stands for the page cache's room.
+// from the disk than buffers can hold.
 func (c *Cache) ComesAgain(f *File, pos int64) bool {
-	if !f.WasRead(pos) {
-		return false
-	}
-	since := c.loaded - f.past[pos/pastPiece].read
-	return since > c.limit()/2 && since <= c.pool.Budget()
+	return c.ReadLately(f, pos) && c.loaded-f.past[pos/pastPiece].read > c.limit()/2
 }
+
+// lately says that since then, by Cache.loaded, no more has come from the disk than the core's memory could hold. That
+// stands for the page cache's room.
+func (c *Cache) lately(then int64) bool { return c.loaded-then <= c.pool.Budget() }
 
 // ReadLately says that the page cache could still have what lies at pos, had it been read through it.
 func (c *Cache) ReadLately(f *File, pos int64) bool {
-	return f.WasRead(pos) && c.loaded-f.past[pos/pastPiece].read <= c.pool.Budget()
+	return f.WasRead(pos) && c.lately(f.past[pos/pastPiece].read)
 }
 
 // Sought counts n bytes at pos that are wanted by who has jumped there. True: as many were as a window would have
@@ -80,7 +80,7 @@ func (c *Cache) ReadLately(f *File, pos int64) bool {
 func (c *Cache) Sought(f *File, pos, n int64) bool {
 	f.remember(int(pos / pastPiece))
 	p := &f.past[pos/pastPiece]
-	if p.sought == 0 || c.loaded-p.soughtSince > c.pool.Budget() {
+	if p.sought == 0 || !c.lately(p.soughtSince) {
 		p.sought, p.soughtSince = 0, c.loaded
 	}
 	if p.sought += n; p.sought <= pastPiece {
@@ -91,7 +91,7 @@ func (c *Cache) Sought(f *File, pos, n int64) bool {
 }
 
 // InReach says that the page cache could still have what was last read of a file.
-func (c *Cache) InReach(f *File) bool { return c.loaded-f.read <= c.pool.Budget() }
+func (c *Cache) InReach(f *File) bool { return c.lately(f.read) }
 
 // Given notes that a reader has got [from, to) of a file.
 func (c *Cache) Given(f *File, from, to int64) {
