@@ -163,11 +163,19 @@ func (p *keyedProducer) flood(inFlight int, stored *atomic.Int64) error {
 
 // probe sends one request at a time for so long, and tells how long each took.
 func (p *keyedProducer) probe(length time.Duration) (micros []float64, err error) {
-	for end := time.Now().Add(length); err == nil && time.Now().Before(end); time.Sleep(neighbourPause) {
-		began := time.Now()
-		if err = p.send(time.Now().UnixMilli()); err == nil {
-			err = p.take()
+	return timeCalls(length, neighbourPause, func() error {
+		if err := p.send(time.Now().UnixMilli()); err != nil {
+			return err
 		}
+		return p.take()
+	})
+}
+
+// timeCalls repeats a call for so long or until it fails, with pauses, and tells how long each took.
+func timeCalls(length, pause time.Duration, call func() error) (micros []float64, err error) {
+	for end := time.Now().Add(length); err == nil && time.Now().Before(end); time.Sleep(pause) {
+		began := time.Now()
+		err = call()
 		micros = append(micros, float64(time.Since(began).Microseconds()))
 	}
 	return micros, err

@@ -49,6 +49,10 @@ func (b *brokers) seekLoad(by string, find lookup) *record.Load {
 			return nil, err
 		}
 		dropCache(ctx, p.c)
+		first, err := old.first(p.n.Addr, find)
+		if err != nil {
+			return nil, err
+		}
 		var micros []float64
 		cost, err := during(ctx, p.n, func() (err error) {
 			micros, err = old.seek(p.n, find, seekFor)
@@ -61,11 +65,12 @@ func (b *brokers) seekLoad(by string, find lookup) *record.Load {
 		return &record.Sample{Figures: figures{
 			record.Messages: float64(n) / cost.Seconds, record.CPUPerMillion: cost.PerMillion(int64(n)),
 			record.Lookup50: micros[n/2], record.Lookup99: micros[n*99/100], record.Resident: float64(cost.RSS),
+			record.FirstLookup: first,
 		}}, nil
 	})
 	return alone(0, "seek-"+by, "single records of 4 GB on the disk, looked up by "+by+", four clients", "", both,
 		measure, goal(record.Messages), goal(record.CPUPerMillion), goal(record.Lookup50), goal(record.Lookup99),
-		goal(record.Resident))
+		goal(record.FirstLookup), goal(record.Resident))
 }
 
 func (h history) timeOf(offset int64) int64 { return h.began + offset*seekMillis }
@@ -109,12 +114,23 @@ func (h history) client(addr string, find lookup, length time.Duration) (micros 
 		return nil, err
 	}
 	defer conn.Close()
-	for end := time.Now().Add(length); err == nil && time.Now().Before(end); {
-		began := time.Now()
-		err = find(h, conn, rand.Int32N(seekPartitions), rand.Int64N(h.batches))
-		micros = append(micros, float64(time.Since(began).Microseconds()))
+	return timeCalls(length, 0, func() error {
+		return find(h, conn, rand.Int32N(seekPartitions), rand.Int64N(h.batches))
+	})
+}
+
+// first is the mean time of a lookup in each partition, one after the other, in µs.
+func (h history) first(addr string, find lookup) (float64, error) {
+	conn, err := wire.Dial(addr, time.Minute)
+	if err != nil {
+		return 0, err
 	}
-	return micros, err
+	defer conn.Close()
+	began := time.Now()
+	for p := int32(0); p < seekPartitions && err == nil; p++ {
+		err = find(h, conn, p, h.batches/3)
+	}
+	return float64(time.Since(began).Microseconds()) / seekPartitions, err
 }
 
 // byOffset fetches one batch.

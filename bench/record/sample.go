@@ -129,6 +129,7 @@ const (
 	Creation      = "creation of the partitions"
 	Lookup50      = "p50 of lookups"
 	Lookup99      = "p99 of lookups"
+	FirstLookup   = "first lookup in a segment"
 	Joining       = "10 000 members join and have their partitions"
 	Heartbeats    = "CPU with heartbeats of 10 000 members"
 	Commits       = "commits of an offset per second of the broker's CPU"
@@ -222,6 +223,7 @@ var Figures = []Figure{
 	{Beside, Latency, "", false, true, nil},
 	{Lookup50, Latency, "us", false, true, nil},
 	{Lookup99, Latency, "us", false, true, nil},
+	{FirstLookup, Latency, "us", false, true, nil},
 	{AfterStart, Latency, "us", false, true, nil},
 	{BesideRoll, Latency, "us", false, true, nil},
 	{BesideRetention, Latency, "us", false, true, nil},
