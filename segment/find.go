@@ -88,47 +88,6 @@ func (rd *reader) beginFinding(f *finding) {
 	rd.findFrom(f)
 }
 
-// findIn begins in the segment that has such a record: by the time index where it
-// is in memory, else by the file.
-func (rd *reader) findIn(f *finding, g *seg) {
-	f.from = max(g.base, f.start())
-	if from, ok := g.side.Time(&rd.of(g).times, f.ts); ok {
-		f.from = max(f.from, from)
-		rd.findFrom(f)
-		return
-	}
-	files, read := rd.fs, g.sideReader()
-	rd.job(jobTimes, f, func() any {
-		times, rule, err := read.Times(files)
-		return timesRead{g, times, rule, err}
-	})
-}
-
-// timesRead is what the job answers that reads a .timeindex.
-type timesRead struct {
-	seg   *seg
-	times beside.Times
-	rule  string // that the file breaks
-	err   error
-}
-
-// timesLoaded takes it, for later searches too.
-func (rd *reader) timesLoaded(f *finding, res timesRead) {
-	switch g := res.seg; {
-	case g.discarded():
-		f.base = -1 // what has taken its place is asked
-	case res.err != nil:
-		rd.findAnswer(f, findResult{code: protocol.KafkaStorageError})
-		return
-	case res.rule != "":
-		rd.mendTimes(g, res.rule)
-	default:
-		rd.tables.keepTimes(rd.of(g), res.times, rd.now)
-		f.from = max(f.from, res.times.Begin(f.ts))
-	}
-	rd.findFrom(f)
-}
-
 // findFrom looks at the batches from f.from on.
 func (rd *reader) findFrom(f *finding) {
 	rd.newReading(f.log, f.from, f.end, 0).find = f
@@ -136,7 +95,7 @@ func (rd *reader) findFrom(f *finding) {
 }
 
 // findPlace says where a search goes on: in the first segment from f.from on that has
-// such a record, by its time index. False: it is over, or a job looks that up.
+// such a record, by its time index. False: it is over, or waits for that.
 func (rd *reader) findPlace(r *reading) bool {
 	f, l := r.find, r.log
 	f.from = max(f.from, f.start())
@@ -158,13 +117,18 @@ func (rd *reader) findPlace(r *reading) bool {
 	}
 	f.from = max(f.from, g.base)
 	if f.base != g.base {
-		f.base = g.base
+		from, ok := g.side.Time(rd.of(g).loaded, f.ts)
+		if !ok {
+			r.seg, r.pos = g, -1
+			rd.awaitIndex(r, beside.ForSearch)
+			return false
+		}
+		f.from, f.base = max(f.from, from), g.base
 		if f.greatest != nil {
 			f.greatest = new(findResult) // what another segment has is not kept
 		}
-		rd.freeReading(r)
-		rd.findIn(f, g)
-		return false
+		r.seg = nil
+		return rd.findPlace(r) // that may be behind its end
 	}
 	r.from, r.limit, r.seg, r.pos = f.from, f.end, nil, -1
 	return true

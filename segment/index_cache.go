@@ -31,8 +31,7 @@ type tableCache struct {
 // segTables is its entry for one segment.
 type segTables struct {
 	loaded  *beside.Tables
-	times   beside.Times // if somebody has searched
-	counted int64        // bytes
+	counted int64 // bytes
 	used    clock.Instant
 	cached  list.Elem[segReads]
 }
@@ -47,18 +46,9 @@ func (c *tableCache) keep(x *segReads, t *beside.Tables, now clock.Instant) {
 	c.renew(x, now)
 }
 
-func (c *tableCache) keepTimes(x *segReads, t beside.Times, now clock.Instant) {
-	x.times = t
-	c.count(x)
-	c.renew(x, now)
-}
-
 // count is called when tables have changed.
 func (c *tableCache) count(x *segReads) {
-	n := x.times.Bytes()
-	if x.loaded != nil {
-		n += x.loaded.Bytes()
-	}
+	n := x.loaded.Bytes()
 	c.bytes, x.counted = c.bytes+n-x.counted, n
 }
 

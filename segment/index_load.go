@@ -5,7 +5,6 @@ import (
 	"millrace/protocol"
 	"millrace/segment/beside"
 	"millrace/segment/checksum"
-	"millrace/segment/manifest"
 	"millrace/segment/partdir"
 )
 
@@ -27,30 +26,29 @@ func (rd *reader) loaded(g *seg, res *beside.Loaded) {
 	rd.tables.keep(rd.of(g), &t, rd.now)
 }
 
-// mendTimes has a damaged .timeindex built anew.
-func (rd *reader) mendTimes(g *seg, rule string) {
-	if g.discarded() {
-		return
-	}
-	news, now := g.side.Damaged(g.finished())
-	if !news {
-		return
-	}
-	rd.log.Warn("a file is damaged or lost: it is built anew from the log once it is sealed",
-		"err", manifest.Corrupt(g.path(partdir.Times), 0, rule))
-	if now && !g.loading {
-		rd.tables.drop(rd.of(g))
-		rd.loadIndex(g)
-	}
+// awaitIndex has a reading wait for its segment's tables. If those that come were loaded for another purpose, it will
+// ask again.
+func (rd *reader) awaitIndex(r *reading, p beside.Purpose) {
+	r.buf = nil
+	x := rd.of(r.seg)
+	x.waiting = append(x.waiting, r)
+	rd.loadIndex(r.seg, p)
 }
 
-func (rd *reader) loadIndex(g *seg) {
+func (r *reading) purpose() beside.Purpose {
+	if r.find == nil && r.from <= r.seg.base {
+		return beside.ForConsumer
+	}
+	return beside.ForLookup
+}
+
+func (rd *reader) loadIndex(g *seg, p beside.Purpose) {
 	if g.loading {
 		return
 	}
 	g.loading = true
 	owners, files, read := rd.owners, rd.fs, g.sideReader()
-	rd.job(jobIndex, g, func() any { return read.Load(owners, files) }).Opens = !read.Rebuilds()
+	rd.job(jobIndex, g, func() any { return read.Load(owners, files, p) }).Opens = !read.Rebuilds()
 }
 
 func (rd *reader) indexLoaded(g *seg, res beside.Loaded) {

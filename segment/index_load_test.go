@@ -72,6 +72,13 @@ func (c *loadCounter) ReadFile(name string) ([]byte, error) {
 	return c.FS.ReadFile(name)
 }
 
+func (c *loadCounter) Open(name string, mode vfs.Mode, direct bool) (vfs.File, error) {
+	if mode == vfs.ReadOnly && strings.HasSuffix(name, c.ending) {
+		c.loads++
+	}
+	return c.FS.Open(name, mode, direct)
+}
+
 // Who goes round many large segments has their tables loaded once. They go when nobody comes any more, and where there
 // is no room at all every reading still comes to an end.
 func TestTablesStayWhileTheyAreRead(t *testing.T) {

@@ -244,10 +244,8 @@ func (rd *reader) advance(r *reading) (how outcome) {
 	defer rd.faulted(r, &how)
 	l := r.log
 	r.crowded = r.crowded || rd.cache.Crowded(rd.readings)
-	if r.find != nil && !l.left() {
-		if !rd.findPlace(r) {
-			return readOver
-		}
+	if r.find != nil && !l.left() && !rd.findPlace(r) {
+		return readOver
 	}
 	if r.hasParts() && (r.seg.gone || r.parts.from < l.marks.Start) {
 		rd.dropParts(r)
@@ -264,14 +262,11 @@ func (rd *reader) advance(r *reading) (how outcome) {
 		r.seg, r.pos = l.segmentOf(r.from), -1
 	}
 	if g := r.seg; !rd.tables.use(rd.of(g), rd.now) && g.side.Needed(g.finished()) {
-		rd.awaitIndex(r)
+		rd.awaitIndex(r, r.purpose())
 		return readWaits
 	}
 	if r.pos < 0 && !rd.locate(r) {
 		return readWaits
-	}
-	if r.find != nil {
-		r.run = 0 // wherever it begins
 	}
 	return rd.scan(r)
 }
@@ -279,13 +274,13 @@ func (rd *reader) advance(r *reading) (how outcome) {
 // locate finds where to begin. False: the reading waits for the index.
 func (rd *reader) locate(r *reading) bool {
 	g := r.seg
+	r.run = rd.runBefore(r)
 	if h := rd.hint(g, r.from); h.seg == g && h.offset == r.from {
-		r.pos, r.exact, r.steady, r.run = h.pos, true, true, h.run
+		r.pos, r.exact, r.steady = h.pos, true, true
 		return true
 	}
-	r.exact, r.run = false, rd.of(g).runs.before(r.from)
 	if r.from <= g.base {
-		r.pos, r.exact, r.steady, r.run = 0, true, true, fromBegin
+		r.pos, r.exact, r.steady = 0, true, true
 		return true
 	}
 	if r.find != nil {
@@ -298,7 +293,7 @@ func (rd *reader) locate(r *reading) bool {
 	}
 	pos, exact, ok := g.side.Position(rd.of(g).loaded, r.from)
 	if !ok {
-		rd.awaitIndex(r)
+		rd.awaitIndex(r, r.purpose())
 		return false
 	}
 	// The index names a batch before the one that is wanted. If a piece ends between, that one need not be read.
@@ -309,13 +304,6 @@ func (rd *reader) locate(r *reading) bool {
 	}
 	r.pos, r.exact = pos, exact
 	return true
-}
-
-func (rd *reader) awaitIndex(r *reading) {
-	r.buf = nil
-	x := rd.of(r.seg)
-	x.waiting = append(x.waiting, r)
-	rd.loadIndex(r.seg)
 }
 
 // scan goes from r.pos on over whatever is in memory, checks it, and answers with

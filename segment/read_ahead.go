@@ -28,13 +28,20 @@ func (rd *reader) hint(g *seg, offset int64) *hint {
 }
 
 // runs are those of a segment's last readers, the latest first. They outlast hints, which a consumer of thousands of
-// logs has lost when it comes round.
+// logs has lost when it comes round; hints outlast them where a segment has many readers.
 type runs [8]struct{ next, bytes int64 }
 
-// before is how many bytes were read in a row up to an offset.
-func (s *runs) before(offset int64) int64 {
-	if r := s[s.find(offset)]; r.next == offset {
-		return r.bytes
+// runBefore is how many bytes were read in a row up to where a reading begins.
+func (rd *reader) runBefore(r *reading) int64 {
+	h, s := rd.hint(r.seg, r.from), &rd.of(r.seg).runs
+	switch last := s[s.find(r.from)]; {
+	case r.find != nil:
+	case r.from <= r.seg.base:
+		return fromBegin
+	case h.seg == r.seg && h.offset == r.from:
+		return h.run
+	case last.next == r.from:
+		return last.bytes
 	}
 	return 0
 }
@@ -48,11 +55,12 @@ func (s *runs) find(offset int64) (i int) {
 }
 
 // noteRun is told of an answer: [from, to) of the segment, which ends below the offset next.
-func (rd *reader) noteRun(r *reading, from, to, next int64) {
+func (rd *reader) noteRun(r *reading, from, to, next int64) (run int64) {
 	s, run := &rd.of(r.seg).runs, r.run+to-from
 	copy(s[1:], s[:s.find(r.from)])
 	s[0].next, s[0].bytes = next, run
 	*rd.hint(r.seg, next) = hint{seg: r.seg, offset: next, pos: to, run: run}
+	return run
 }
 
 // seeks says that a reading is not known to be a consumer's.

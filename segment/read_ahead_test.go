@@ -167,7 +167,7 @@ func TestTimesAreKept(t *testing.T) {
 	h.grow(1000)
 	search(1, historyBatches-100, 1)
 	search(historyBatches+50, historyBatches+1000, 2)
-	if n := h.shard.rd.of(h.log.active()).times.Bytes(); n > 2*historyBatches {
+	if n := h.shard.rd.of(h.log.active()).loaded.Bytes(); n > 3*historyBatches {
 		t.Errorf("%d bytes are kept", n)
 	}
 	h.shard.Truncate(h.log, 1000) // other times come to the same offsets
@@ -177,4 +177,22 @@ func TestTimesAreKept(t *testing.T) {
 	h.files.loads = 0
 	search(1000, 2000, 1)
 	h.stop()
+}
+
+// Searches that come together read each file once.
+func TestSearchesShareALoad(t *testing.T) {
+	for _, ending := range []string{partdir.Times, partdir.Sums} {
+		h := newHistory(t)
+		h.files.ending, h.files.loads = ending, 0
+		var ids []uint32
+		for i := range int64(20) {
+			ids = append(ids, h.shard.FindTime(h.log, h.began+100*i))
+		}
+		for i, id := range ids {
+			if res := h.await(h.shard, id); res.Offset != int64(100*i) || h.files.loads != 1 {
+				t.Fatalf("search %d: %+v after %d loads of %s", i, res, h.files.loads, ending)
+			}
+		}
+		h.stop()
+	}
 }

@@ -34,7 +34,7 @@ func (r *reading) hasParts() bool { return r.parts.bytes > 0 }
 // readFound takes [from, to) of the segment for the answer; it ends below the offset next.
 func (rd *reader) readFound(r *reading, from, to, next int64) outcome {
 	g := r.seg
-	rd.noteRun(r, from, to, next)
+	run := rd.noteRun(r, from, to, next)
 	rd.addPart(r, from, to, next)
 	rd.passed(g, from, to)
 	if at := g.keptAt(from); at > 0 {
@@ -47,7 +47,7 @@ func (rd *reader) readFound(r *reading, from, to, next int64) outcome {
 		rd.partials.held > rd.pool.Budget()/partsShare {
 		return rd.answerParts(r)
 	}
-	r.pos, r.exact, r.steady, r.run, r.turns = to, true, true, r.run+to-from, 0
+	r.pos, r.exact, r.steady, r.run, r.turns = to, true, true, run, 0
 	return budgetSpent
 }
 

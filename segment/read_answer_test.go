@@ -36,7 +36,8 @@ func TestAnswersInParts(t *testing.T) {
 		"time is up": {func(h *history) { h.now.Mono = h.now.Mono.Add(2 * time.Hour) }, protocol.None, 1, most / 2},
 		"damage": {func(h *history) { h.flip(h.log.active().path(partdir.Log), int64((from+1000)*size+100)) },
 			protocol.None, 1, 1000 * size},
-		"the start moves": {func(h *history) { h.log.marks.Start = from + 1 }, protocol.OffsetOutOfRange, 0, 0},
+		"the log is dropped": {func(h *history) { h.shard.Drop(h.log) }, protocol.UnknownTopicOrPartition, 0, 0},
+		"the start moves":    {func(h *history) { h.log.marks.Start = from + 1 }, protocol.OffsetOutOfRange, 0, 0},
 	} {
 		h := newHistory(t)
 		id := h.gather(from, most)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/segment/beside"
 	"millrace/segment/partdir"
 )
 
@@ -58,7 +59,7 @@ func (w *moveWorld) hasAllBeside() {
 	l := w.home()
 	for _, g := range l.segs {
 		r := g.sideReader()
-		if got := r.Load(&homeOf(l).shared.owners, w.fs); got.Err != nil || len(got.Broken) > 0 {
+		if got := r.Load(&homeOf(l).shared.owners, w.fs, beside.ForConsumer); got.Err != nil || len(got.Broken) > 0 {
 			w.t.Fatalf("beside segment %d: %v %v", g.base, got.Err, got.Broken)
 		}
 	}

@@ -183,8 +183,6 @@ func (s *Shard) JobDone(id uint32, v any) {
 		s.rd.indexLoaded(job.arg.(*seg), v.(beside.Loaded))
 	case jobFind:
 		s.rd.found(job.arg.(*finding), v.(findResult))
-	case jobTimes:
-		s.rd.timesLoaded(job.arg.(*finding), v.(timesRead))
 	case jobAborts:
 		s.rd.abortsFound(job.arg.(*abortSearch), v.(abortsRead))
 	case jobRemove:

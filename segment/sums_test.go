@@ -3,6 +3,7 @@ package segment
 import (
 	"testing"
 
+	"millrace/segment/beside"
 	"millrace/segment/checksum"
 	"millrace/segment/partdir"
 )
@@ -69,7 +70,7 @@ func checkSums(t *testing.T, r *rig) {
 	sealed := 0
 	for _, g := range l.segs {
 		id, read := l.sumID(g.base), g.sideReader()
-		have := read.Load(&r.shards[0].shared.owners, r.fs)
+		have := read.Load(&r.shards[0].shared.owners, r.fs, beside.ForConsumer)
 		if have.Err != nil || len(have.Broken) > 0 {
 			t.Fatal(have.Err, have.Broken)
 		}

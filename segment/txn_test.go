@@ -6,8 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/protocol/batch"
+	"millrace/segment/beside"
 	"millrace/segment/partdir"
 )
 
@@ -63,6 +65,13 @@ func (w *txnWorld) add() {
 	w.recs = append(w.recs, r)
 }
 
+// mend has the files beside a finished segment made anew.
+func (w *txnWorld) mend(g *seg) {
+	if g.finished() && w.fs.Remove(g.path(partdir.Times)) == nil {
+		homeOf(g.log).rd.loadIndex(g, beside.ForSearch)
+	}
+}
+
 // aborted are the transactions that were aborted, and how far the log is stable, by a plain reading.
 func (w *txnWorld) aborted(high int64) (list []Abort, stable int64) {
 	open := map[int64]int64{}
@@ -91,7 +100,7 @@ func (w *txnWorld) aborted(high int64) (list []Abort, stable int64) {
 func (w *txnWorld) check() (cold bool) {
 	w.t.Helper()
 	l := w.log(w.tp)
-	all, stable := w.aborted(l.marks.High)
+	_, stable := w.aborted(l.marks.High)
 	if l.marks.LastStable != stable {
 		w.t.Fatalf("stable up to %d, want %d: %+v", l.marks.LastStable, stable, l.marks)
 	}
@@ -115,6 +124,14 @@ func (w *txnWorld) check() (cold bool) {
 	default:
 		return false // within a batch that is not stable as a whole
 	}
+	w.tells(from, mem, got)
+	return where == Cold
+}
+
+// tells holds the aborted transactions of an answer against its batches.
+func (w *txnWorld) tells(from int64, mem []byte, got []Abort) {
+	w.t.Helper()
+	all, _ := w.aborted(0)
 	to := from
 	for len(mem) > 0 {
 		v, rest, err := batch.Next(mem)
@@ -126,14 +143,13 @@ func (w *txnWorld) check() (cold bool) {
 	for _, a := range all {
 		same := func(b Abort) bool { return b.PID == a.PID && b.First == a.First && b.Last == a.Last }
 		if a.First < to && a.Last >= from && !slices.ContainsFunc(got, same) {
-			w.t.Fatalf("[%d, %d), %v: %+v is missing among %+v", from, to, where, a, got)
+			w.t.Fatalf("[%d, %d): %+v is missing among %+v", from, to, a, got)
 		}
 		got = slices.DeleteFunc(got, same)
 	}
 	if len(got) > 0 {
 		w.t.Fatalf("[%d, %d): %+v was never aborted", from, to, got)
 	}
-	return where == Cold
 }
 
 // TestAborted: whoever reads what is committed is told of every aborted transaction in it, and of no
@@ -158,7 +174,7 @@ func TestAborted(t *testing.T) {
 				w.settle()
 			case k == 5 && len(w.log(w.tp).segs) > 0:
 				segs := w.log(w.tp).segs
-				w.shards[0].rd.mendTimes(segs[w.rng.IntN(len(segs))], "crc")
+				w.mend(segs[w.rng.IntN(len(segs))])
 			case k < 20:
 				if w.check() {
 					cold++
@@ -299,7 +315,7 @@ func TestAbortedInMemoryAfterAMend(t *testing.T) {
 	w.checkpoint()
 	s.o.Log = slog.New(slog.DiscardHandler)
 	for _, g := range l.segs {
-		s.rd.mendTimes(g, "crc")
+		w.mend(g)
 	}
 	if w.settle(); l.segs[0].mends == 0 {
 		t.Fatal("nothing was made anew")
@@ -308,6 +324,30 @@ func TestAbortedInMemoryAfterAMend(t *testing.T) {
 		if w.check() {
 			t.Fatal("not in memory")
 		}
+	}
+	w.stop()
+}
+
+// An answer in parts tells of the aborted transactions in all of them.
+func TestAbortedInParts(t *testing.T) {
+	w := newTxnWorld(t, 1)
+	l := w.log(w.tp)
+	s := homeOf(l)
+	s.Configure(l, DefaultConfig())
+	for range 4000 {
+		w.add()
+		w.settle()
+	}
+	w.checkpoint()
+	read := func(until clock.Instant) int {
+		s.rd.forget(l.active())
+		res := w.await(s, s.ReadAmong(l, 100, l.marks.LastStable, 2<<20, true, Among{Until: until}))
+		mem := w.take(s, res)
+		w.tells(100, mem, res.Aborted)
+		return len(mem)
+	}
+	if one, all := read(0), read(clock.Never); all <= one {
+		t.Errorf("%d bytes in parts, %d at once", all, one)
 	}
 	w.stop()
 }

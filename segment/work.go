@@ -42,7 +42,6 @@ const (
 	jobComplete
 	jobIndex
 	jobFind
-	jobTimes
 	jobAborts
 	jobRemove
 	jobStep

@@ -65,12 +65,16 @@ func (r *rig) grow(batches int) {
 		}
 		v, err := b.Finish()
 		r.ok(err)
-		v.Stamp(r.log.End, 1)
-		r.f.Append(v, r.log.Size, interval)
-		r.at, r.first = append(r.at, r.log.Size), append(r.first, r.log.End)
-		r.bytes = append(r.bytes, v...)
-		r.log.Size, r.log.End = int64(len(r.bytes)), v.NextOffset()
+		r.append(v)
 	}
+}
+
+func (r *rig) append(v batch.View) {
+	v.Stamp(r.log.End, 1)
+	r.f.Append(v, r.log.Size, r.log.Interval)
+	r.at, r.first = append(r.at, r.log.Size), append(r.first, r.log.End)
+	r.bytes = append(r.bytes, v...)
+	r.log.Size, r.log.End = int64(len(r.bytes)), v.NextOffset()
 }
 
 // write is what a checkpoint does.
@@ -120,10 +124,12 @@ func (r *rig) files() map[string][]byte {
 	return all
 }
 
-func (r *rig) load() Loaded {
+func (r *rig) load() Loaded { return r.loadFor(ForConsumer) }
+
+func (r *rig) loadFor(p Purpose) Loaded {
 	r.t.Helper()
 	read := r.f.Reader(r.place.Dir, r.log)
-	l := read.Load(&r.owners, r.disk)
+	l := read.Load(&r.owners, r.disk, p)
 	r.ok(l.Err)
 	return l
 }
@@ -169,18 +175,15 @@ func (r *rig) lookups() {
 // times looks for times: no record that is young enough lies before what is answered.
 func (r *rig) times() {
 	r.t.Helper()
-	var times Times
+	var tables Tables
 	greatest, _ := r.f.MaxTime()
-	for ts := greatest + 1; len(r.at) > 0 && ts > 1_700_000_000_000; ts -= 1 + r.rng.Int64N(200) {
-		from, ok := r.f.Time(&times, ts)
+	for ts := greatest; len(r.at) > 0 && ts > 1_700_000_000_000; ts -= 1 + r.rng.Int64N(200) {
+		from, ok := r.f.Time(&tables, ts)
 		if !ok {
-			read := r.f.Reader(r.place.Dir, r.log)
-			var rule string
-			var err error
-			if times, rule, err = read.Times(r.disk); rule != "" || err != nil {
-				r.t.Fatal(rule, err)
+			tables = r.loadFor(ForSearch).Tables
+			if from, ok = r.f.Time(&tables, ts); !ok {
+				r.t.Fatalf("time %d has to be loaded again", ts)
 			}
-			from = times.Begin(ts)
 		}
 		for i, at := range r.at {
 			if v := batch.View(r.bytes[at:]); r.first[i]+int64(v.LastOffsetDelta()) < from && v.MaxTimestamp() >= ts {
@@ -268,20 +271,8 @@ func TestDamage(t *testing.T) {
 			if n > 0 {
 				r.ok(r.disk.WriteFile(r.place.File(ending), bad))
 			}
-			broken := 1
-			if ending == partdir.Times {
-				broken = 0 // only who searches by time reads it
-				read := r.f.Reader(r.place.Dir, r.log)
-				times, rule, err := read.Times(r.disk)
-				if from := times.Begin(1 << 60); from != r.log.Base || rule == "" || err != nil {
-					t.Fatalf("damage %d: search from %d, %q, %v", n, from, rule, err)
-				}
-				if news, now := r.f.Damaged(true); !news || !now {
-					t.Fatal("nothing is done about it")
-				}
-			}
-			l := r.load()
-			if len(l.Broken) != broken || l.mended == nil {
+			l := r.loadFor(ForSearch)
+			if len(l.Broken) != 1 || l.mended == nil || l.times == nil {
 				t.Fatalf("%s, damage %d: %+v", ending, n, l)
 			}
 			for e, b := range r.files() {

@@ -18,7 +18,6 @@ type Files struct {
 
 	filed   filed
 	longer  bool // since a truncation or a crash the files may have more than counts: the next write cuts them
-	damaged bool // .timeindex is
 	closed  bool // .sums has its trailer
 	unknown bool // no sums: they were lost, or cut, or never made
 

@@ -3,6 +3,7 @@ package beside
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 
 	"millrace/internal/vfs"
@@ -21,14 +22,28 @@ type Reader struct {
 	filed filed
 	sums  bool // are known
 	whole bool // nothing is written to the files any more
-	mend  bool // something of them is known to be damaged
+
+	filedBelow int64 // see Files.filedBelow
 }
+
+// Purpose is whom tables are loaded for.
+type Purpose uint8
+
+const (
+	ForConsumer Purpose = iota // of the whole segment
+	ForLookup                  // by offset
+	ForSearch                  // by time
+)
+
+// chunkBytes of an index are read at a time: whole entries and pages. To touch memory for all of it would take longer
+// than the disk does.
+const chunkBytes = 192 << 10
 
 // Reader is for a job that begins now; dir is the partition's directory.
 func (f *Files) Reader(dir string, log Log) Reader {
 	return Reader{
 		place: partdir.Segment{Dir: dir, Topic: log.Topic, Base: log.Base}, log: log, filed: f.filed,
-		sums: !f.unknown, whole: f.whole(log.Finished), mend: f.damaged && f.whole(log.Finished),
+		sums: !f.unknown, whole: f.whole(log.Finished), filedBelow: f.filedBelow(),
 	}
 }
 
@@ -59,19 +74,12 @@ func (f *Files) Mended(l *Loaded) bool {
 	return true
 }
 
-// Damaged notes that .timeindex is. The next Load of a finished segment builds it anew; now says
-// whether that may begin at once. news: it was not known.
-func (f *Files) Damaged(finished bool) (news, now bool) {
-	news, f.damaged = !f.damaged, true
-	return news, f.whole(finished)
-}
-
-// Load reads .index, .sums and .txnindex. What is damaged or lost is built anew from the log, in memory, and
-// in the files too when nobody else writes to them.
-func (r *Reader) Load(owners *partdir.Owners, files vfs.FS) (l Loaded) {
-	offsets, rule, err := r.readOffsets(files)
+// Load reads .sums, .txnindex, and the indexes as far as the purpose calls for them. What is damaged or lost is built
+// anew from the log, in memory, and in the files too when nobody else writes to them.
+func (r *Reader) Load(owners *partdir.Owners, files vfs.FS, p Purpose) (l Loaded) {
+	offsets, rule, err := r.loadOffsets(files, p)
 	if !r.sums {
-		l.offsets = offsets.Bytes()
+		l.offsets, offsets = offsets.Bytes(), index.Offsets{} // without a CRC they tell nothing of times
 	}
 	if l.Err = err; rule != "" {
 		l.broken(&r.place, partdir.Index, 0, rule)
@@ -79,6 +87,11 @@ func (r *Reader) Load(owners *partdir.Owners, files vfs.FS) (l Loaded) {
 	if l.Err == nil {
 		if l.sums, rule, l.Err = r.readSums(files); rule != "" {
 			l.broken(&r.place, partdir.Sums, 0, rule)
+		}
+	}
+	if l.Err == nil && p == ForSearch {
+		if l.times, rule, l.Err = r.loadTimes(files, offsets, l.sums); rule != "" {
+			l.broken(&r.place, partdir.Times, 0, rule)
 		}
 	}
 	if l.Err == nil {
@@ -90,13 +103,13 @@ func (r *Reader) Load(owners *partdir.Owners, files vfs.FS) (l Loaded) {
 		l.Err, r.whole = nil, false
 	}
 	if l.Err == nil && (len(l.Broken) > 0 || r.Rebuilds()) {
-		l.Err = r.rebuild(owners, files, &l)
+		l.Err = r.rebuild(owners, files, p, &l)
 	}
 	return l
 }
 
 // Rebuilds says that Load is known to read the whole log.
-func (r *Reader) Rebuilds() bool { return r.mend || !r.sums && r.whole }
+func (r *Reader) Rebuilds() bool { return !r.sums && r.whole }
 
 func (l *Loaded) broken(place *partdir.Segment, ending string, pos int64, rule string) {
 	l.Broken = append(l.Broken, manifest.Corrupt(place.File(ending), pos, rule))
@@ -117,6 +130,50 @@ func (r *Reader) read(files vfs.FS, ending string, want int64) (b []byte, rule s
 		return nil, "length", nil
 	}
 	return b[:want], "", nil
+}
+
+// stream is read for an index that is not kept. take is given chunks before their CRC is known, and says whether they
+// are in order.
+func (r *Reader) stream(files vfs.FS, ending string, size int64, sum uint32, take func([]byte) bool) (string, error) {
+	if size == 0 {
+		return "", nil
+	}
+	in, err := files.Open(r.place.File(ending), vfs.ReadOnly, false)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "missing", nil
+	} else if err != nil {
+		return "", fmt.Errorf("segment: %w", err)
+	}
+	defer in.Close()
+	chunk, got := make([]byte, min(size, chunkBytes)), uint32(0)
+	for at := int64(0); at < size; at += chunkBytes {
+		chunk = chunk[:min(size-at, chunkBytes)]
+		switch _, err := in.ReadAt(chunk, at); {
+		case errors.Is(err, io.EOF):
+			return "length", nil
+		case err != nil:
+			return "", fmt.Errorf("segment: %w", err)
+		case !take(chunk):
+			return "order", nil
+		}
+		got = checksum.Sum(got, chunk)
+	}
+	if r.sums && got != sum {
+		return "crc", nil
+	}
+	return "", nil
+}
+
+// loadOffsets is .index if it is of use. Else it is only checked, to be mended for Kafka's tools; for that a lookup
+// waits no longer than a chunk takes.
+func (r *Reader) loadOffsets(files vfs.FS, p Purpose) (x index.Offsets, rule string, err error) {
+	if !r.sums || p == ForSearch && r.filed.offsets > sparseTimes*r.filed.times {
+		return r.readOffsets(files)
+	}
+	if size := r.filed.offsets * index.OffsetEntrySize; p == ForConsumer || size <= chunkBytes {
+		rule, err = r.stream(files, partdir.Index, size, r.filed.offsetSum, func([]byte) bool { return true })
+	}
+	return x, rule, err
 }
 
 func (r *Reader) readOffsets(files vfs.FS) (x index.Offsets, rule string, err error) {
@@ -161,7 +218,7 @@ func (r *Reader) readSums(files vfs.FS) (t checksum.Table, rule string, err erro
 
 // rebuild walks the log, whose batches are believed if their CRC is right and their
 // offsets grow, and makes anew what stands beside it.
-func (r *Reader) rebuild(owners *partdir.Owners, files vfs.FS, l *Loaded) error {
+func (r *Reader) rebuild(owners *partdir.Owners, files vfs.FS, p Purpose, l *Loaded) error {
 	name := r.place.File(partdir.Log)
 	in, err := files.Open(name, vfs.ReadOnly, false)
 	if err != nil {
@@ -182,6 +239,11 @@ func (r *Reader) rebuild(owners *partdir.Owners, files vfs.FS, l *Loaded) error 
 		return err
 	} else if r.whole && valid < r.log.Written {
 		l.broken(&r.place, partdir.Log, valid, "length")
+	}
+	if p == ForSearch && l.times == nil {
+		b := r.timeBuilder(f.offsets, checksum.TableOf(r.log.ID, f.sums.Pieces()))
+		b.add(&f.times)
+		l.times = b.finish()
 	}
 	if !r.whole || valid < r.log.Written {
 		if l.sums.Len() == 0 { // else those of the file reach further

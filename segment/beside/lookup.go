@@ -10,12 +10,17 @@ import (
 type Tables struct {
 	offsets []byte // only where there are no sums
 	sums    checksum.Table
+	times   *timeTable // only if somebody has searched
 	Aborts  Aborts
 }
 
 // Bytes is what they take.
 func (t *Tables) Bytes() int64 {
-	return int64(len(t.offsets) + t.sums.Bytes() + len(t.Aborts.list.Bytes()))
+	n := len(t.offsets) + t.sums.Bytes() + len(t.Aborts.list.Bytes())
+	if t.times != nil {
+		n += cap(t.times.upTo.Bytes())
+	}
+	return int64(n)
 }
 
 // Extend adds what Files.Written has returned since they began to be loaded.

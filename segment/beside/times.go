@@ -1,91 +1,113 @@
 package beside
 
 import (
-	"iter"
 	"math"
 
 	"millrace/internal/vfs"
+	"millrace/segment/checksum"
 	"millrace/segment/index"
+	"millrace/segment/partdir"
 )
 
 // With sparseTimes entries of .index for one of .timeindex, a search saves more of the log than it reads of .index.
 const sparseTimes = 32
 
-// Times is what searches need of .timeindex: an entry for each piece at most, since only whole ones can be checked.
-// The file may be sixteen times as large, and its CRC has to be taken of all of it.
-type Times struct {
-	upTo  index.Times // no record up to the offset has a greater time
-	filed int64       // entries that .index and .timeindex had
+// timeTable is what searches need of .timeindex: an entry for each piece at most, since only whole ones can be checked.
+// The file may be sixteen times as large.
+type timeTable struct {
+	upTo   index.Times // no record up to the offset has a greater time
+	covers int64       // the file had all entries below this time
 }
 
-// Bytes is what they take.
-func (t *Times) Bytes() int64 { return int64(cap(t.upTo.Bytes())) }
-
-// Begin is where to begin looking for the first record with at least that timestamp.
-func (t *Times) Begin(ts int64) (offset int64) {
-	older, offset := t.upTo.Lookup(ts - 1)
-	if older == index.NoTime {
-		return offset
-	}
-	return offset + 1
-}
-
-// Time is Times.Begin by what is in memory. False: t is empty or too old, and Reader.Times has to be asked.
-func (f *Files) Time(t *Times, ts int64) (offset int64, ok bool) {
+// Time is where to begin looking for the first record with at least that timestamp, which is no more than MaxTime.
+// t may be nil. False: it has to be loaded ForSearch, or again.
+func (f *Files) Time(t *Tables, ts int64) (offset int64, ok bool) {
 	found, from := f.times.Lookup(ts - 1)
-	if found == index.NoTime && f.filed.times > 0 {
-		last, _ := t.upTo.Last()
-		return t.Begin(ts), ts <= last || t.filed == f.filed.offsets+f.filed.times
+	if found != index.NoTime || f.filed.times == 0 {
+		if ts > 0 { // as in timeBuilder.grown
+			from = max(from, lastBelow(f.offsets, f.times.Reached(ts))+1)
+		}
+		return from, true
 	}
-	if ts > 0 { // as in greatestTimes
-		from = max(from, lastBelow(f.offsets, f.times.Reached(ts))+1)
+	if t == nil || t.times == nil || ts > t.times.covers {
+		return 0, false
+	}
+	if found, from = t.times.upTo.Lookup(ts - 1); found != index.NoTime {
+		from++
 	}
 	return from, true
 }
 
-// Times reads .timeindex. A damaged one, which breaks rule, only costs a longer search; of other files Load will tell.
-func (r *Reader) Times(files vfs.FS) (t Times, rule string, err error) {
-	t = Times{upTo: index.NewTimes(r.log.Base), filed: r.filed.offsets + r.filed.times}
-	times, rule, err := r.readTimes(files)
-	if rule != "" || err != nil {
-		return t, rule, err
+// filedBelow is the time below which .timeindex has all entries that it will get.
+func (f *Files) filedBelow() int64 {
+	if f.times.Entries() == 0 {
+		return f.maxTime
 	}
-	var offsets index.Offsets
-	if r.sums && r.filed.offsets > sparseTimes*r.filed.times {
-		offsets, _, _ = r.readOffsets(files)
-	}
-	sums, _, _ := r.readSums(files)
-	piece, next := 0, r.log.Base
-	for ts, offset := range greatestTimes(&times, &offsets) {
-		if offset+1 < next {
-			continue
-		}
-		t.upTo.Append(ts, offset)
-		for ; piece < sums.Len() && next <= offset+1; piece++ {
-			next = sums.At(piece).Next
-		}
-	}
-	return t, "", nil
+	ts, _ := f.times.At(0)
+	return ts
 }
 
-// greatestTimes are those of .timeindex, each with the last offset up to which it is known to be the greatest: with
-// each entry of .index goes one of .timeindex if the time has grown (Files.enter). offsets may be empty.
-func greatestTimes(times *index.Times, offsets *index.Offsets) iter.Seq2[int64, int64] {
-	return func(yield func(ts, offset int64) bool) {
-		for i := range times.Entries() {
-			ts, offset := times.At(i)
-			if offsets.Entries() > 0 {
-				grown := int64(math.MaxInt64)
-				if i+1 < times.Entries() {
-					_, grown = times.At(i + 1)
-				}
-				offset = max(offset, lastBelow(*offsets, grown))
-			}
-			if !yield(ts, offset) {
-				return
-			}
-		}
+// loadTimes reads .timeindex. offsets may be empty.
+func (r *Reader) loadTimes(files vfs.FS, offsets index.Offsets, sums checksum.Table) (*timeTable, string, error) {
+	b, size := r.timeBuilder(offsets, sums), r.filed.times*index.TimeEntrySize
+	rule, err := r.stream(files, partdir.Times, size, r.filed.timeSum, func(chunk []byte) bool {
+		times, err := index.ParseTimes(r.log.Base, chunk, r.log.End)
+		return err == nil && b.add(&times)
+	})
+	if rule != "" || err != nil {
+		return nil, rule, err
 	}
+	return b.finish(), "", nil
+}
+
+// timeBuilder makes a timeTable of entries that come in chunks.
+type timeBuilder struct {
+	table   *timeTable
+	offsets index.Offsets
+	sums    checksum.Table
+	ts, at  int64 // of the last entry
+	piece   int
+	next    int64 // the offset that begins it
+}
+
+func (r *Reader) timeBuilder(offsets index.Offsets, sums checksum.Table) timeBuilder {
+	return timeBuilder{
+		table:   &timeTable{upTo: index.NewTimes(r.log.Base), covers: r.filedBelow},
+		offsets: offsets, sums: sums, ts: index.NoTime, next: r.log.Base,
+	}
+}
+
+// add takes further entries. False: they do not follow the others.
+func (b *timeBuilder) add(times *index.Times) bool {
+	for i := range times.Entries() {
+		ts, at := times.At(i)
+		if ts <= b.ts || at < b.at {
+			return false
+		}
+		if at+1 >= b.next {
+			b.grown(at)
+		}
+		b.ts, b.at = ts, at
+	}
+	return true
+}
+
+// grown says at which offset the next entry has a greater time than the last. That was the greatest up to the entry of
+// .index before it: with each of those goes one of .timeindex if the time has grown (Files.enter).
+func (b *timeBuilder) grown(at int64) {
+	upTo := max(b.at, lastBelow(b.offsets, at))
+	if b.ts == index.NoTime || upTo+1 < b.next {
+		return
+	}
+	b.table.upTo.Append(b.ts, upTo)
+	for ; b.piece < b.sums.Len() && b.next <= upTo+1; b.piece++ {
+		b.next = b.sums.At(b.piece).Next
+	}
+}
+
+func (b *timeBuilder) finish() *timeTable {
+	b.grown(math.MaxInt64)
+	return b.table
 }
 
 // lastBelow is the greatest offset of an entry below that one, −1: none.

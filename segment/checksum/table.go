@@ -36,7 +36,7 @@ func headCRC(id ID) uint32 { return le.Uint32(Header(id)[44:]) }
 
 // AppendEntries appends pieces in file form; the first is the segment's n-th.
 func AppendEntries(b []byte, id ID, n int64, pieces []Piece) []byte {
-	seed := headCRC(id)
+	c := entryChecker{seed: headCRC(id)}
 	for i := range pieces {
 		p := &pieces[i]
 		invariant.Check(p.End <= math.MaxUint32 && p.Next-id.Base <= math.MaxUint32)
@@ -44,15 +44,21 @@ func AppendEntries(b []byte, id ID, n int64, pieces []Piece) []byte {
 		b = le.AppendUint32(b, uint32(p.End))
 		b = le.AppendUint32(b, uint32(p.Next-id.Base))
 		b = le.AppendUint32(b, p.Sum)
-		b = le.AppendUint32(b, entryCheck(seed, n+int64(i), b[at:]))
+		b = le.AppendUint32(b, c.check(n+int64(i), b[at:]))
 	}
 	return b
 }
 
-func entryCheck(seed uint32, n int64, entry []byte) uint32 {
-	var num [8]byte
-	le.PutUint64(num[:], uint64(n))
-	return bulk.CRC(bulk.CRC(seed, num[:]), entry[:12])
+// entryChecker makes the checks of a segment's entries. What a CRC is taken of escapes to the heap, so one serves many.
+type entryChecker struct {
+	seed uint32
+	buf  [20]byte
+}
+
+func (c *entryChecker) check(n int64, entry []byte) uint32 {
+	le.PutUint64(c.buf[:], uint64(n))
+	copy(c.buf[8:], entry)
+	return bulk.CRC(c.seed, c.buf[:])
 }
 
 // Trailer is what a sealed segment's file ends with.
@@ -101,12 +107,12 @@ func Parse(id ID, b []byte, n int64) (t Table, rule string) {
 	if rule = checkHeader(id, b); rule != "" {
 		return t, rule
 	}
-	seed := headCRC(id)
+	c := entryChecker{seed: headCRC(id)}
 	e := b[HeaderSize : HeaderSize+n*EntrySize]
 	end, next := uint32(0), uint32(0)
 	for i := range n {
 		x := e[i*EntrySize:]
-		if le.Uint32(x[12:]) != entryCheck(seed, i, x) {
+		if le.Uint32(x[12:]) != c.check(i, x) {
 			return t, "entry"
 		}
 		if le.Uint32(x) <= end || le.Uint32(x[4:]) < next { // I1
