@@ -235,6 +235,7 @@ func (s *State) reopen(end int64) {
 			s.at(i).first = d.first
 		}
 		e := s.at(i)
+		e.first = min(e.first, d.first) // it may have been forgotten and have come back
 		if e.txnStart >= 0 {
 			s.close(i) // one that began behind the marker
 		}

@@ -224,3 +224,15 @@ func TestAStrangerGivesOnlyItsOwnGuardBack(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// A cut takes a marker back whose producer was forgotten, and came back with the same marker.
+func TestReopenedOfAReturnedProducer(t *testing.T) {
+	var s State
+	s.Note(txnBatch(1, 0, 0, 10), 0)
+	s.EndTxn(marker(1, 0, 11), 0)
+	s.Expire(1000, 1)
+	s.EndTxn(marker(1, 0, 12), 1000)
+	if s.Truncate(11); s.FirstOpen() != 10 {
+		t.Errorf("the first open transaction begins at %d", s.FirstOpen())
+	}
+}
