@@ -174,10 +174,10 @@ func (s *sharePart) start(c *Core, known int64, then func(c *Core, start int64))
 				s.loaded(c, r.Code)
 				return
 			}
-			if high := s.part.Log.Marks().High; r.Offset < 0 || r.Offset > high { // another leader may write there
-				r.Offset = high
+			if r.Offset < 0 { // the search has not seen what came since
+				r.Offset = m.High
 			}
-			then(c, r.Offset)
+			then(c, min(r.Offset, s.part.Log.Marks().High)) // above it another leader may write
 		})
 	case s.set.reset == "earliest":
 		then(c, m.Start)
