@@ -45,10 +45,12 @@ func (l *Log) Aborted(from int64, bytes int, dst []Abort) []Abort {
 // abortSearch completes the answer to a reading with the aborted transactions in it.
 type abortSearch struct {
 	log      *Log
+	source   *seg // of the answer's batches
 	seg      *seg // whose markers are looked at next
 	from, to int64
 	limit    int64
 	max      int
+	within   bool
 	result   Result
 }
 
@@ -90,10 +92,10 @@ func (rd *reader) abortsFound(a *abortSearch, res abortsRead) {
 			"err", manifest.Corrupt(g.path(partdir.Aborts), 0, res.rule))
 	}
 	switch {
-	case g.gone && !a.log.left(): // its aborted batches may be, too, but not those of the answer
+	case (g.gone || a.source.gone) && !a.log.left(): // compaction forgets aborted batches that the answer still has
 		rd.giveBack(a)
 		r := rd.newReading(a.log, a.from, a.limit, a.max)
-		r.id, r.committed = a.result.ID, true
+		r.id, r.committed, r.within = a.result.ID, true, a.within
 		return
 	case res.err != nil:
 		if !g.discarded() {
@@ -125,5 +127,8 @@ func (rd *reader) giveBack(a *abortSearch) {
 // ofCommitted answers a reading of what is committed: [from, to) are the offsets of its batches.
 func (rd *reader) ofCommitted(r *reading, res Result, to int64) {
 	res.Extents = slices.Clone(res.Extents) // the answer may take longer than the turn
-	rd.searchAborts(&abortSearch{log: r.log, seg: r.seg, from: r.from, to: to, limit: r.limit, max: r.max, result: res})
+	rd.searchAborts(&abortSearch{
+		log: r.log, source: r.seg, seg: r.seg, result: res,
+		from: r.from, to: to, limit: r.limit, max: r.max, within: r.within,
+	})
 }

@@ -99,8 +99,10 @@ func (s *Shard) judge(l *Log, all bool) compact.State {
 	if l.clean.dirty <= l.segs[0].base || l.clean.dirty > l.marks.End {
 		l.clean.dirty, l.clean.plain = l.segs[0].base, true // deleted, or not this log's
 	}
-	return compact.Judge(c.segs, l.clean.dirty, s.retention.wall, compact.Policy{
+	st := compact.Judge(c.segs, l.clean.dirty, s.retention.wall, compact.Policy{
 		DirtyRatio: l.cfg.DirtyRatio, MinLag: l.cfg.MinLagMillis, MaxLag: l.cfg.MaxLagMillis})
+	st.Due = st.Due && l.clean.undecided != [2]int64{l.clean.dirty, st.Bound}
+	return st
 }
 
 // consider is the cleaner's part of a walk over all logs.

@@ -10,6 +10,8 @@ import (
 	"millrace/internal/clock"
 	"millrace/internal/vfs"
 	"millrace/protocol/batch"
+	"millrace/segment/beside"
+	"millrace/segment/checksum"
 	"millrace/segment/compact"
 	"millrace/segment/manifest"
 	"millrace/segment/producer"
@@ -76,12 +78,12 @@ func (s *Shard) startRound(l *Log, st compact.State) {
 	t := &cleaning{log: l, place: swap.Place{Files: s.o.FS, Owners: &s.shared.owners, Manifest: s.shared.manifest,
 		Dir: l.dir(), Log: l.TP}}
 	cfg := &s.clean.cfg
-	records := int64(0)
+	records, sides := int64(0), map[int64]beside.Reader{}
 	for _, g := range l.segs {
 		if g.end > st.Bound {
 			break
 		}
-		t.segs = append(t.segs, g)
+		t.segs, sides[g.base] = append(t.segs, g), g.sideReader()
 		offsets, times := g.side.IndexBytes()
 		t.o.Sources = append(t.o.Sources, compact.Source{
 			Base: g.base, End: g.end, Size: g.size, IndexBytes: offsets, TimeBytes: times,
@@ -95,7 +97,10 @@ func (s *Shard) startRound(l *Log, st compact.State) {
 	t.o.Now, t.o.DeleteRetention = s.retention.wall, l.cfg.DeleteRetentionMillis
 	t.o.SegmentBytes, t.o.IndexBytes = l.segmentBytes(), l.cfg.IndexBytes
 	t.o.InflateMost = inflateClean
-	t.o.Buffer, t.o.Out, t.o.Open = min(max(cfg.BufferBytes/2, 4096), 8<<20), t.out, t.place.Open
+	t.o.Buffer, t.o.Out = min(max(cfg.BufferBytes/2, 4096), 8<<20), t.out
+	t.o.Open = func(src compact.Source) (compact.File, checksum.Verifier, error) {
+		return t.place.Open(src, sides[src.Base])
+	}
 	t.load = min(max(cfg.LoadFactor, 0.1), 0.95)
 	most := min(cfg.DedupeBytes/int64(max(cfg.Threads, 1)),
 		s.pool.Budget()*int64(s.cores)/cleanMemory)
@@ -249,6 +254,9 @@ func (s *Shard) noteRound(t *cleaning) {
 func (s *Shard) roundDone(t *cleaning) {
 	res, st := t.round.Result(), &s.clean.stats
 	t.log.clean.dirty, t.log.clean.plain = res.End, res.Plain
+	if res.End == t.o.FirstDirty {
+		t.log.clean.undecided = [2]int64{res.End, t.o.Bound}
+	}
 	st.Runs++
 	st.RecordsIn += res.Records
 	st.RecordsOut += res.Kept

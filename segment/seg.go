@@ -103,6 +103,9 @@ type logClean struct {
 	swapping bool  // from the commit of a swap until its files have their names
 	bad      bool  // it cannot be cleaned
 	corrupt  bool  // for its bytes
+
+	// From and up to where a round got nowhere, for a transaction whose marker lies further on.
+	undecided [2]int64
 }
 
 // newest is the time retention counts from: that of the records, or of writing when

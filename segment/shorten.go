@@ -32,6 +32,9 @@ type shortening struct {
 // errThere ends a walk.
 var errThere = errors.New("")
 
+// errSum ends it at a batch whose piece has another sum.
+var errSum = errors.New("sum")
+
 // cut makes the log end at to. Of a batch that holds the offset nothing stays.
 func (x *shortening) cut(to int64) error {
 	r := x.rec
@@ -122,12 +125,19 @@ func (x *shortening) cutSegment(k int, to int64) (*seg, error) {
 	end := to // also when compaction left nothing right below
 	g.size = 0
 	err = x.walk(k, again.From, func(v batch.View, pos int64) error {
-		if v.NextOffset() > to {
-			end = min(to, v.BaseOffset())
-			return errThere
+		stays := v.NextOffset() <= to
+		if !stays {
+			end = min(end, v.BaseOffset())
 		}
-		again.Append(v, pos, x.log.cfg.IndexInterval)
-		g.size, g.end = pos+int64(len(v)), v.NextOffset()
+		switch {
+		case !stays && !again.Old.Amid(pos):
+			return errThere
+		case !again.Old.Batch(v, pos):
+			return errSum
+		case stays:
+			again.Append(v, pos, x.log.cfg.IndexInterval)
+			g.size, g.end = pos+int64(len(v)), v.NextOffset()
+		}
 		return nil
 	})
 	g.end = end
@@ -195,6 +205,8 @@ func (x *shortening) walk(k int, from int64, each func(v batch.View, pos int64) 
 	switch {
 	case errors.Is(err, errThere):
 		return nil
+	case errors.Is(err, errSum):
+		return manifest.Corrupt(f.name, from+valid, err.Error())
 	case errors.As(err, &bad):
 		return manifest.Corrupt(f.name, from+bad.Pos, bad.Rule)
 	case err == nil && valid < size:

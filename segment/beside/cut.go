@@ -1,6 +1,8 @@
 package beside
 
 import (
+	"slices"
+
 	"millrace/internal/vfs"
 	"millrace/protocol/batch"
 	"millrace/segment/checksum"
@@ -10,7 +12,8 @@ import (
 // Cut is a truncation. What the files have of batches that go is forgotten; the few batches between
 // the last entry that stays and the new end are to be appended again, from From on.
 type Cut struct {
-	From  int64 // position of a batch
+	From  int64             // position of a batch
+	Old   checksum.Verifier // of the sums as they were
 	files *Files
 	entry int64 // where the batch of the last entry begins, −1: there is none
 }
@@ -21,7 +24,17 @@ type Cut struct {
 func (f *Files) Cut(disk vfs.FS, dir string, log Log, to int64, pending []byte, onDisk bool) (c Cut, err error) {
 	f.closed = false
 	c = Cut{files: f, entry: -1}
-	if !f.RestorePending(log, pending) || !onDisk || f.unknown || !c.shorten(disk, f.Reader(dir, log), to) {
+	known := f.RestorePending(log, pending) && onDisk && !f.unknown
+	if known {
+		read, later := f.Reader(dir, log), slices.Clip(f.sums.Pieces())
+		if last, grows := f.sums.Find(f.sums.Running().Begin, log.Size, log.End); grows {
+			later = append(later, last)
+		}
+		if c.Old, err = read.Verifier(disk, later...); err != nil {
+			return c, err
+		}
+	}
+	if !known || !c.shorten(disk, f.Reader(dir, log), to) {
 		read, recent := f.Reader(dir, log), f.aborts
 		*f, c.entry = New(log.ID), -1
 		if onDisk {

@@ -216,8 +216,14 @@ func (r *Reader) readSums(files vfs.FS) (t checksum.Table, rule string, err erro
 	return t, rule, err
 }
 
-// rebuild walks the log, whose batches are believed if their CRC is right and their
-// offsets grow, and makes anew what stands beside it.
+// Verifier knows the sums of the file, unless that is damaged or lost, and later ones.
+func (r *Reader) Verifier(files vfs.FS, later ...checksum.Piece) (checksum.Verifier, error) {
+	sums, _, err := r.readSums(files)
+	return checksum.NewVerifier(r.log.ID, sums, later...), err
+}
+
+// rebuild walks the log, and makes anew what stands beside it. Batches without sums are believed if their CRC is right
+// and their offsets grow.
 func (r *Reader) rebuild(owners *partdir.Owners, files vfs.FS, p Purpose, l *Loaded) error {
 	name := r.place.File(partdir.Log)
 	in, err := files.Open(name, vfs.ReadOnly, false)
@@ -225,10 +231,13 @@ func (r *Reader) rebuild(owners *partdir.Owners, files vfs.FS, p Purpose, l *Loa
 		return fmt.Errorf("segment: open %s: %w", name, err)
 	}
 	defer in.Close()
-	f := New(r.log.ID)
+	f, old := New(r.log.ID), checksum.NewVerifier(r.log.ID, l.sums)
 	f.aborts = l.Aborts.list
 	all := walk.Joined{File: in, Border: r.log.Written, Part: r.log.Rest}
 	valid, err := walk.Log(&all, name, r.log.Base, all.Size(), func(v batch.View, pos int64) error {
+		if !old.Batch(v, pos) {
+			return manifest.Corrupt(name, pos, "sum")
+		}
 		f.Append(v, pos, r.log.Interval)
 		return nil
 	})

@@ -111,6 +111,7 @@ func (w *Write) Change(place partdir.Segment) durable.Change {
 	add(partdir.Index, w.offsets, w.offsetAt, w.longer)
 	add(partdir.Times, w.times, w.timeAt, w.longer)
 	add(partdir.Aborts, w.aborts, w.abortAt, w.longer && w.abortAt > 0)
+	c.NoAborts = w.longer && w.abortAt == 0 && w.nAborts == 0
 	add(partdir.Sums, w.sums, w.sumsAt, w.longer && w.sumsAt > 0)
 	return c
 }

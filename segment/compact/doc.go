@@ -31,4 +31,7 @@
 //	I3  A marker stays while any batch of its transaction is there.
 //	I4  Memory is bounded: the offset map by what it was given, buffers by the largest
 //	    batch, which no segment's length exceeds.
+//	I5  No record of an aborted transaction stays once the segment of its marker is rewritten:
+//	    a new segment has no .txnindex that would tell of it.
+//	I6  What is rewritten was held against the sums of its source.
 package compact

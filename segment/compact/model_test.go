@@ -60,6 +60,14 @@ func cleanAndCompare(t *testing.T, seed uint64) {
 	dirty, plain := int64(0), true
 	var ever []rec // all that was ever appended
 	for round := range 6 {
+		late := round == 0 && seed%4 == 3 // the first transaction comes about where the map is full
+		if late {
+			w.txns = false
+			for range 12 {
+				w.data()
+			}
+			w.txns = true
+		}
 		w.some(30 + w.rng.IntN(60))
 		if round == 5 {
 			w.settle()
@@ -78,6 +86,9 @@ func cleanAndCompare(t *testing.T, seed uint64) {
 			SegmentBytes: int64(2000 + w.rng.IntN(8000))}
 		if w.rng.IntN(3) == 0 { // a map that does not take everything
 			o.Keys = NewOffsetMap(make([]byte, (12+w.rng.IntN(40))*SlotSize), 0.9)
+		}
+		if late {
+			o.Keys = NewOffsetMap(make([]byte, 24*SlotSize), 0.9)
 		}
 		res, err := w.l.clean(o, int64(1+w.rng.IntN(4000)))
 		if err != nil {
@@ -146,6 +157,8 @@ func (c *comparison) compare(round int) {
 			if !stays {
 				c.markerGone(round, r)
 			}
+		case stays && c.aborted[r.offset] && c.markerRewritten(r):
+			t.Fatalf("round %d: nothing tells any more that record %d is aborted", round, r.offset)
 		case r.offset >= c.res.End:
 			if !stays && !c.aborted[r.offset] {
 				t.Fatalf("round %d: record %d behind %d is gone", round, r.offset, c.res.End)
@@ -167,6 +180,14 @@ func (c *comparison) compare(round int) {
 		t.Errorf("round %d removed nothing of %d records", round, len(c.before))
 	}
 	c.batches(round)
+}
+
+// markerRewritten says that the marker of a record's transaction is in a new segment (I5).
+func (c *comparison) markerRewritten(r rec) bool {
+	m := c.before[slices.IndexFunc(c.before, func(m rec) bool {
+		return m.offset > r.offset && m.pid == r.pid && m.control != batch.NoMarker
+	})]
+	return slices.ContainsFunc(c.w.l.groups, func(g Group) bool { return g.Base <= m.offset && m.offset < g.End })
 }
 
 // markerGone checks that nothing of a marker's transaction is left (I3).

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"millrace/protocol/batch"
+	"millrace/segment/checksum"
 )
 
 // memSegment is a segment in memory.
@@ -41,14 +42,14 @@ func (f memFile) Close() error {
 	return nil
 }
 
-func (l *memLog) open(src Source) (File, error) {
+func (l *memLog) open(src Source) (File, checksum.Verifier, error) {
 	for _, m := range l.segs {
 		if m.base == src.Base {
 			l.opened++
-			return memFile{bytes.NewReader(m.log), l}, nil
+			return memFile{bytes.NewReader(m.log), l}, checksum.Verifier{}, nil
 		}
 	}
-	return nil, fmt.Errorf("no segment %d", src.Base)
+	return nil, checksum.Verifier{}, fmt.Errorf("no segment %d", src.Base)
 }
 
 func (l *memLog) Begin(base int64) error {

@@ -8,6 +8,7 @@ import (
 
 	"millrace/internal/invariant"
 	"millrace/protocol/batch"
+	"millrace/segment/checksum"
 )
 
 // Round is one cleaning of one log.
@@ -17,6 +18,7 @@ type Round struct {
 	at     int // source
 	f      File
 	scan   *batch.Scanner // of f
+	sums   checksum.Verifier
 	survey Survey
 	txn    transactions
 	keys   *OffsetMap
@@ -56,7 +58,7 @@ type Options struct {
 
 	Keys   *OffsetMap
 	Buffer int // bytes of one read
-	Open   func(Source) (File, error)
+	Open   func(Source) (File, checksum.Verifier, error)
 	Out    Output
 }
 
@@ -185,11 +187,11 @@ func (r *Round) one(p *Progress) error {
 // read is the next batch of a source, nil at its end. It is valid until the next call.
 func (r *Round) read(src Source) (batch.View, error) {
 	if r.f == nil {
-		f, err := r.o.Open(src)
+		f, sums, err := r.o.Open(src)
 		if err != nil {
 			return nil, fmt.Errorf("compact: open segment %d: %w", src.Base, err)
 		}
-		r.f = f
+		r.f, r.sums = f, sums
 		r.scan.Open(f, src.Base, src.Size)
 	}
 	pos := r.scan.Pos()
@@ -202,6 +204,8 @@ func (r *Round) read(src Source) (batch.View, error) {
 		err = &batch.Damage{Pos: pos, Rule: "offset"}
 	case v != nil && (v.Count() < 0 || int64(v.Count()) > int64(v.LastOffsetDelta())+1):
 		err = &batch.Damage{Pos: pos, Rule: "count"}
+	case v != nil && !r.sums.Batch(v, pos):
+		err = &batch.Damage{Pos: pos, Rule: "sum"}
 	default:
 		return v, nil
 	}
@@ -220,7 +224,9 @@ func (r *Round) closeSource() error {
 // look is the first pass: it notes transactions, and keys as long as there are none.
 func (r *Round) look(v batch.View) error {
 	before := r.survey.Any()
-	r.survey.Batch(v)
+	if r.survey.Batch(v); r.full {
+		return nil
+	}
 	if r.mapping && !before && r.survey.Any() {
 		r.mapping, r.mapFrom = false, max(v.BaseOffset(), r.o.FirstDirty)
 	}
@@ -228,8 +234,8 @@ func (r *Round) look(v batch.View) error {
 		return nil
 	}
 	err := r.note(v)
-	if r.full { // the rest is for another round
-		return r.next()
+	if r.full { // later sources are for another round; this one is rewritten whole, so its survey goes on (I5)
+		r.o.Sources = r.o.Sources[:r.at+1]
 	}
 	return err
 }
@@ -274,7 +280,7 @@ func (r *Round) sourceDone(p *Progress, src Source) error {
 	r.at++
 	switch r.phase {
 	case surveying:
-		if r.mapping {
+		if r.mapping && !r.full {
 			r.reach(src.End - 1)
 		}
 	case mapping:

@@ -34,6 +34,8 @@ type Change struct {
 	Create bool // there may be no directory yet, and no log
 	New    bool // some file may be new
 	Edits  []Edit
+
+	NoAborts bool // nothing counts of a .txnindex that may be there
 }
 
 // Cut is the .log of a segment, to be synced, and cut to size before.
@@ -121,6 +123,11 @@ func (t *Task) cut(c *Cut) error {
 func (t *Task) change(c *Change) error {
 	files := make([]vfs.File, 0, 3)
 	open := func() error {
+		if c.NoAborts {
+			if err := partdir.RemoveAborts(t.Files, c.Dir, c.Base); err != nil {
+				return err
+			}
+		}
 		for i := range c.Edits {
 			mode := vfs.Create
 			if c.Edits[i].Ending == partdir.Log && !c.Create {

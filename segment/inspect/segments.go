@@ -280,7 +280,7 @@ func (t *Tool) sealed(dir string, base int64) {
 		return
 	}
 	aborts := int64(0)
-	if info, err := t.files.Stat(partdir.File(dir, base, partdir.Aborts)); err == nil {
+	if info, err := t.files.Stat(partdir.File(dir, base, partdir.Aborts)); err == nil && end.AbortsSum != 0 {
 		aborts = info.Size() / index.AbortSize
 	}
 	c := &check{t: t, tp: protocol.TopicPartition{Topic: id.Topic, Partition: id.Partition}, s: &manifest.Segment{

@@ -8,6 +8,8 @@ import (
 
 	"millrace/internal/vfs"
 	"millrace/protocol"
+	"millrace/segment/beside"
+	"millrace/segment/checksum"
 	"millrace/segment/compact"
 	"millrace/segment/manifest"
 	"millrace/segment/partdir"
@@ -29,16 +31,17 @@ type Place struct {
 func (p *Place) in(f func() error) error { return p.Owners.In(p.Files, p.Dir, p.Log.Topic, false, f) }
 
 // Open opens a source for reading.
-func (p *Place) Open(src compact.Source) (compact.File, error) {
+func (p *Place) Open(src compact.Source, side beside.Reader) (compact.File, checksum.Verifier, error) {
+	sums, err := side.Verifier(p.Files)
+	if err != nil {
+		return nil, sums, err
+	}
 	var file vfs.File
-	err := p.in(func() (err error) {
+	err = p.in(func() (err error) {
 		file, err = p.Files.Open(partdir.File(p.Dir, src.Base, partdir.Log), vfs.ReadOnly, false)
 		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	return file, nil
+	return file, sums, err
 }
 
 // Commit makes the names of a group's files durable, and then says in the manifest that they
@@ -61,6 +64,9 @@ func (p *Place) Commit(w *Swap, edit manifest.Edit) error {
 // It returns the files that may be removed now. Run again after a failure it goes on.
 func (p *Place) Put(base int64, gen uint64, old []int64) (gone []string, err error) {
 	err = p.in(func() error {
+		if err := partdir.RemoveAborts(p.Files, p.Dir, base); err != nil {
+			return err
+		}
 		for _, ending := range partdir.Endings {
 			from := filepath.Join(p.Dir, Name(base, ending, gen))
 			to := partdir.File(p.Dir, base, ending)
@@ -114,6 +120,9 @@ func Finish(files vfs.FS, dir string, names []string, has func(base int64, gen u
 				return nil, fmt.Errorf("segment: remove %s: %w", from, err)
 			}
 			continue
+		}
+		if err := partdir.RemoveAborts(files, dir, base); err != nil {
+			return nil, err
 		}
 		to := partdir.File(dir, base, ending)
 		if err := files.Rename(from, to); err != nil {
