@@ -252,8 +252,12 @@ func TestGolden(t *testing.T) {
 // damaged or lost.
 func TestDamage(t *testing.T) {
 	for i, ending := range endings {
-		for n := range 6 {
-			r := newRig(t, uint64(10*i+n))
+		for k := range 18 {
+			n, p := k%6, Purpose(k/6)
+			if ending == partdir.Times {
+				p = ForSearch // nobody else reads it
+			}
+			r := newRig(t, uint64(20*i+k))
 			r.grow(200)
 			r.write()
 			r.grow(30)
@@ -271,8 +275,8 @@ func TestDamage(t *testing.T) {
 			if n > 0 {
 				r.ok(r.disk.WriteFile(r.place.File(ending), bad))
 			}
-			l := r.loadFor(ForSearch)
-			if len(l.Broken) != 1 || l.mended == nil || l.times == nil {
+			l := r.loadFor(p)
+			if len(l.Broken) != 1 || l.mended == nil || p == ForSearch && l.times == nil {
 				t.Fatalf("%s, damage %d: %+v", ending, n, l)
 			}
 			for e, b := range r.files() {

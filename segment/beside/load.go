@@ -151,8 +151,8 @@ func (r *Reader) stream(files vfs.FS, ending string, size int64, sum uint32, tak
 		switch _, err := in.ReadAt(chunk, at); {
 		case errors.Is(err, io.EOF):
 			return "length", nil
-		case err != nil:
-			return "", fmt.Errorf("segment: %w", err)
+		case err != nil: // the log has it all, and readers who wait for the same load do not need it
+			return err.Error(), nil
 		case !take(chunk):
 			return "order", nil
 		}

@@ -100,8 +100,10 @@ func (b *timeBuilder) grown(at int64) {
 		return
 	}
 	b.table.upTo.Append(b.ts, upTo)
-	for ; b.piece < b.sums.Len() && b.next <= upTo+1; b.piece++ {
-		b.next = b.sums.At(b.piece).Next
+	for ; b.sums.Len() > 0 && b.next <= upTo+1; b.piece++ {
+		if b.next = math.MaxInt64; b.piece < b.sums.Len() { // else it is the one that still grows
+			b.next = b.sums.At(b.piece).Next
+		}
 	}
 }
 

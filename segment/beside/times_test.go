@@ -1,8 +1,10 @@
 package beside
 
 import (
+	"syscall"
 	"testing"
 
+	"millrace/internal/vfs"
 	"millrace/protocol/batch"
 	"millrace/segment/checksum"
 	"millrace/segment/partdir"
@@ -36,7 +38,7 @@ func TestTimesInChunks(t *testing.T) {
 			r.ok(r.disk.Flip(r.place.File(partdir.Times), at, 1))
 		}
 		l := r.loadFor(ForSearch)
-		if (len(l.Broken) == 1) != (at >= 0) || l.Bytes() > denseBatches/4 { // the open piece keeps all its entries
+		if (len(l.Broken) == 1) != (at >= 0) || l.Bytes() > denseBatches/10 {
 			t.Errorf("damage at %d: %v, tables of %d bytes", at, l.Broken, l.Bytes())
 		}
 		for i := range int64(denseBatches) {
@@ -55,6 +57,18 @@ func TestLookupsLeaveTheIndex(t *testing.T) {
 	for p, want := range map[Purpose]int{ForConsumer: 1, ForLookup: 0, ForSearch: 0} {
 		if l := r.loadFor(p); len(l.Broken) != want {
 			t.Errorf("purpose %d: %v", p, l.Broken)
+		}
+	}
+}
+
+// A bad sector in an index fails nobody who waits for the tables.
+func TestUnreadableIndex(t *testing.T) {
+	for ending, p := range map[string]Purpose{partdir.Times: ForSearch, partdir.Index: ForConsumer} {
+		r := newDense(t)
+		read := r.f.Reader(r.place.Dir, r.log)
+		l := read.Load(&r.owners, vfs.Faulty(r.disk, &vfs.Rule{Calls: vfs.CallRead, Name: ending, Err: syscall.EIO}), p)
+		if l.Err != nil || len(l.Broken) != 1 || l.sums.Len() == 0 || p == ForSearch && l.times == nil {
+			t.Errorf("%s: %v, %v", ending, l.Err, l.Broken)
 		}
 	}
 }
