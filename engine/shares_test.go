@@ -300,19 +300,44 @@ func TestStatesAreWrittenAnew(t *testing.T) {
 	}
 }
 
-// A group that cannot find out where it begins does not begin at the end.
-func TestShareGroupBeginsByTimeOnAFailingDisk(t *testing.T) {
+// beginsByTime is the first member of a group that begins so long ago, at a broker whose reads do not complete.
+func beginsByTime(t *testing.T, ago string) (*rig, *shareClient) {
 	r, _, _ := coldRig(t, 1)
 	r.fs.SetPages(vfs.NoPages) // all reads are the ring's
 	r.quorum.Propose(raftmeta.SetConfigs{Resources: []raftmeta.ResourceEdits{{
 		Resource: raftmeta.Resource{Type: raftmeta.ResourceGroup, Name: "g"},
-		Edits:    []raftmeta.ConfigEdit{{Name: "share.auto.offset.reset", Value: "by_duration:P1000D"}},
+		Edits:    []raftmeta.ConfigEdit{{Name: "share.auto.offset.reset", Value: "by_duration:" + ago}},
 	}}}, func(raftmeta.Outcome, error) {})
 	a := newShareClient(r, 0, "a", r.cores[0].topics.byName["t"].meta.ID)
 	for a.beat(0, "t").ErrorCode == int16(protocol.CoordinatorLoadInProgress) {
 	}
 	r.elapse(2 * time.Second)
 	r.unread = true
+	return r, a
+}
+
+// What comes during a search that finds nothing is not skipped.
+func TestShareGroupBeginsByTimeBesideAWriter(t *testing.T) {
+	r, a := beginsByTime(t, "PT1S")
+	r.now.Wall += 60_000
+	for range 100 { // the group's search waits for these
+		list := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{
+			{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: 1}}}}}
+		r.write(r.connect(0), formatter.AppendRequest(nil, list, 1))
+	}
+	r.write(a.fd, formatter.AppendRequest(nil, a.request(1000, 0), 42))
+	r.run()
+	r.ask(r.connect(0), produceRequest("t", 0, records(1, "new")))
+	r.release()
+	r.elapse(2 * time.Second)
+	if got := a.told(r.answer(a.fd, a.request(0))); !strings.HasPrefix(got, "0: 16-") {
+		t.Errorf("it gets %q", got)
+	}
+}
+
+// A group that cannot find out where it begins does not begin at the end.
+func TestShareGroupBeginsByTimeOnAFailingDisk(t *testing.T) {
+	r, a := beginsByTime(t, "P1000D")
 	r.write(a.fd, formatter.AppendRequest(nil, a.request(0, 0), 42))
 	r.failReads()
 	a.wants("0: 56 0", a.told(r.answer(a.fd, a.request(0))))
