@@ -172,9 +172,9 @@ func (l local) Future() (root string, bytes, lag int64) { return l.c.shard.Futur
 // Marks is part of coord.Log.
 func (l local) Marks() coord.Marks {
 	m := l.p.Log.Marks()
-	marks := coord.Marks{Start: m.Start, Cleaned: l.p.Log.Cleaned(), LastStable: m.LastStable, High: m.High, End: m.End}
-	if l.p.Shared() || l.p.Meta().Unclean > 0 { // a snapshot may be from before another leader compacted, or cut
-		marks.Cleaned = max(marks.Cleaned, l.p.Leader.EpochStart())
+	marks := coord.Marks{Start: m.Start, Purge: l.p.Log.Purge(), LastStable: m.LastStable, High: m.High, End: m.End}
+	if l.p.Shared() || l.p.Meta().Unclean > 0 { // a snapshot may be from before another leader had it cut
+		marks.Inherited = l.p.Leader.EpochStart()
 	}
 	return marks
 }

@@ -13,6 +13,7 @@ type Log struct {
 	Marks
 	Epochs    Epochs
 	Compacted bool  // offsets may be missing, and whole epochs with them
+	Purged    int64 // tombstones and markers may be missing below it
 	Unclean   int32 // the leader epoch of the partition's last unclean election; 0: there was none
 }
 
@@ -61,8 +62,8 @@ type Answer struct {
 	End     int64
 }
 
-// Answer is that of a leader with this log.
-func (g Log) Answer(w Want) Answer {
+// Answer is that of a leader with this log. A candidate may be elected, so it has all that is committed.
+func (g Log) Answer(w Want, candidate bool) Answer {
 	epoch, end := g.EndOf(w.LastEpoch)
 	if w.LastEpoch < 0 || mutant.NeverDiverge { // it has no record to differ in
 		epoch, end = w.LastEpoch, g.End
@@ -76,6 +77,12 @@ func (g Log) Answer(w Want) Answer {
 		return Answer{Verdict: Conflict}
 	case end < w.Next, epoch < w.LastEpoch && !sure:
 		return Answer{Diverge, epoch, end}
+	case !sure && !candidate && (w.Next == g.Start || w.LastEpoch < 0):
+		// No record is in both logs that would show them to be the same.
+		return Answer{Verdict: Restart}
+	case !sure && !candidate && g.High <= w.Next && w.Next < g.Purged:
+		// This log is half a copy that was elected uncleanly. What decides the follower's records will never come.
+		return Answer{Verdict: Restart}
 	case !sure && w.Next < g.High && (g.Compacted || w.Next == g.Start):
 		// Epochs cannot tell about records that are gone here. One that is behind High is nobody's last resort, and
 		// may fetch again what it is not sure of.

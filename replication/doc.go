@@ -14,5 +14,5 @@
 //	I2  What a replica had under an earlier leader epoch says nothing: it may have been cut since.
 //	I3  High stands while fewer are in sync than min.insync.replicas.
 //	I4  Who is proposed for the in-sync set has all that is committed, under earlier leaders too.
-//	I5  Nobody gives up what it knows to be committed, but after an unclean election.
+//	I5  Nobody gives up what it knows to be committed, but after an unclean election, or to copy a log anew.
 package replication

@@ -135,6 +135,12 @@ func (l *Leader) Has(id protocol.NodeID) (end int64, follows bool) {
 	return 0, false
 }
 
+// InSync says whether a replica is in the in-sync set, or may be by now.
+func (l *Leader) InSync(id protocol.NodeID) bool {
+	f := l.find(id)
+	return f.inSync || f.adding
+}
+
 // Awaits says whether High waits for a replica.
 func (l *Leader) Awaits(id protocol.NodeID) bool { return l.find(id).counts() }
 

@@ -128,12 +128,33 @@ func TestDivergence(t *testing.T) {
 		for round := 0; verdict == Diverge && round < 5; round++ {
 			g, to := logOf(c.follower, min(c.high, int64(len(c.follower)))), int64(0)
 			g.Unclean = c.unclean
-			if verdict, to = g.Take(leader.Answer(g.Want())); verdict == Diverge {
+			if verdict, to = g.Take(leader.Answer(g.Want(), false)); verdict == Diverge {
 				c.follower = c.follower[:to]
 			}
 		}
 		if verdict != c.verdict || c.follower != c.kept {
 			t.Errorf("%s: verdict %d with %q", c.what, verdict, c.follower)
+		}
+	}
+}
+
+// Logs whose epochs agree may have different pasts, unless the follower is known to have all that is committed.
+func TestOtherPasts(t *testing.T) {
+	var second epoch.Cache
+	second.Assign(2, 3)
+	half := logOf("0.0", 3)
+	half.Purged = 9
+	for what, c := range map[string]struct {
+		leader Log
+		want   Want
+	}{
+		"the leader has no record":   {Log{Marks: Marks{3, 3, 3, 3}, Epochs: &second}, Want{3, 1, 2}},
+		"the leader is half a copy":  {half, Want{3, 0, 0}},
+		"the follower has no record": {logOf("02222", 5), Want{3, -1, 0}},
+	} {
+		if a, b := c.leader.Answer(c.want, false), c.leader.Answer(c.want, true); a.Verdict != Restart ||
+			b.Verdict != Follow {
+			t.Errorf("%s: %+v, to a candidate %+v", what, a, b)
 		}
 	}
 }

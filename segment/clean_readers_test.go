@@ -43,11 +43,15 @@ func newDirtyLog(t *testing.T) *dirtyLog {
 	d.record(0, "d", 1)
 	d.abort(1)
 	d.record(0, "e", 3000)
+	d.reopen()
+	return d
+}
+
+func (d *dirtyLog) reopen() {
 	d.stop()
 	d.open()
 	d.log = d.rig.log(firstTP)
 	d.shard = homeOf(d.log)
-	return d
 }
 
 func (d *dirtyLog) append(v batch.View) {

@@ -51,10 +51,11 @@ type cleaning struct {
 	at    clock.Instant // when the next step may be
 	stop  bool          // nothing more is wanted of it
 
-	swap *swap.Swap // of the group that is being swapped
-	seg  *seg       // the new segment, installed
-	old  []*seg     // what it replaces
-	gone []string   // files of theirs that may be removed
+	swap   *swap.Swap // of the group that is being swapped
+	purged int64      // by it: compact.Group.Purged
+	seg    *seg       // the new segment, installed
+	old    []*seg     // what it replaces
+	gone   []string   // files of theirs that may be removed
 }
 
 // lastOf is the last batch of an active producer.
@@ -96,7 +97,7 @@ func (s *Shard) startRound(l *Log, st compact.State) {
 	t.o.FirstDirty, t.o.Bound, t.o.Plain = l.clean.dirty, st.Bound, l.clean.plain
 	t.o.Now, t.o.DeleteRetention = s.retention.wall, l.cfg.DeleteRetentionMillis
 	t.o.SegmentBytes, t.o.IndexBytes = l.segmentBytes(), l.cfg.IndexBytes
-	t.o.InflateMost = inflateClean
+	t.o.InflateMost, t.o.NoPurge = inflateClean, s.now.Mono < l.clean.purgeAt
 	t.o.Buffer, t.o.Out = min(max(cfg.BufferBytes/2, 4096), 8<<20), t.out
 	t.o.Open = func(src compact.Source) (compact.File, checksum.Verifier, error) {
 		return t.place.Open(src, sides[src.Base])

@@ -28,15 +28,16 @@ func (s *Shard) beginSwap(t *cleaning, g *compact.Group) {
 	l.clean.swapping = true
 	t.next, t.old = g.To, sources
 	w := t.out.Swap(sources[0].created)
-	t.swap = w
-	s.commitRound(t, w, manifest.Swapped(l.TP, w.Generation, w.Segment, &w.Mark))
+	t.swap, t.purged = w, g.Purged
+	s.commitRound(t, w, manifest.Swapped(l.TP, w.Generation, w.Segment, &w.Mark),
+		manifest.Purged(l.TP, max(l.clean.purge.End, g.Purged)))
 }
 
 // commitRound starts the job that commits a swap, or what a round came to.
-func (s *Shard) commitRound(t *cleaning, w *swap.Swap, edit manifest.Edit) {
+func (s *Shard) commitRound(t *cleaning, w *swap.Swap, edits ...manifest.Edit) {
 	place := t.place
 	t.state = cleanCommitting
-	s.job(jobClean, t, func() any { return cleaned{err: place.Commit(w, edit)} })
+	s.job(jobClean, t, func() any { return cleaned{err: place.Commit(w, edits...)} })
 }
 
 // roundCommitted takes the answer of that job: the swap is a fact.
@@ -72,6 +73,10 @@ func (s *Shard) install(t *cleaning) {
 		s.rd.forget(x)
 	}
 	l.replace(from, to, g)
+	if t.purged > 0 {
+		l.clean.purge.End = max(l.clean.purge.End, t.purged)
+		l.clean.purge.Version++
+	}
 	live, drop := l.tail.live(), 0
 	for i, c := range live {
 		if c.seg.gone {

@@ -325,9 +325,6 @@ func (l *Log) memoryOf(g *seg) (pos, abs int64) {
 // and nothing is read of it.
 func (l *Log) Fault() error { return l.fault }
 
-// Cleaned is the end of what compaction has been through: tombstones below it may be gone.
-func (l *Log) Cleaned() int64 { return l.clean.dirty }
-
 // Frozen says that nothing may be appended now: the log is being cut.
 func (l *Log) Frozen() bool { return l.cutting }
 

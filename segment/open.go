@@ -266,7 +266,7 @@ func (op *opening) makeLogs(s *Shard) error {
 				}
 			}
 			known := op.dir.State.Logs[tp]
-			l.clean.dirty, l.clean.plain = known.Dirty, known.Plain
+			l.clean.dirty, l.clean.plain, l.clean.purge.End = known.Dirty, known.Plain, known.Purged
 		}
 	}
 	return nil

@@ -3,10 +3,12 @@ package segment
 import (
 	"slices"
 
+	"millrace/internal/clock"
 	"millrace/internal/list"
 	"millrace/internal/vfs"
 	"millrace/segment/beside"
 	"millrace/segment/checksum"
+	"millrace/segment/compact"
 	"millrace/segment/partdir"
 	"millrace/segment/reuse"
 )
@@ -103,6 +105,9 @@ type logClean struct {
 	swapping bool  // from the commit of a swap until its files have their names
 	bad      bool  // it cannot be cleaned
 	corrupt  bool  // for its bytes
+
+	purge   compact.Purge
+	purgeAt clock.Instant // see DelayPurge
 
 	// From and up to where a round got nowhere, for a transaction whose marker lies further on.
 	undecided [2]int64

@@ -320,6 +320,7 @@ func (s *Shard) Create(tp protocol.TopicPartition, topic string, cfg LogConfig) 
 		root = s.shared.takeLogDir()
 	}
 	l := newLog(s, &s.mem, tp, topic, root, cfg)
+	l.clean.purge.Version = s.openEpoch << 32
 	s.shared.owners.Know(tp.Topic)
 	s.logs[tp] = l
 	if mutant.ByName {

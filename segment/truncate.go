@@ -30,13 +30,14 @@ import (
 
 // truncation is one log on that way.
 type truncation struct {
-	log   *Log
-	to    int64
-	last  Seq // staged when it began
-	work  shortening
-	mark  manifest.Mark
-	clean logClean // as it was then
-	above []*seg   // whose files have their names yet
+	log    *Log
+	to     int64
+	purged int64 // Purge.End of a log that is cut to Nothing
+	last   Seq   // staged when it began
+	work   shortening
+	mark   manifest.Mark
+	clean  logClean // as it was then
+	above  []*seg   // whose files have their names yet
 }
 
 // truncations are those of a shard. From the moment that the first record is taken down until
@@ -69,7 +70,10 @@ const Nothing = -1
 // Truncate cuts the log back to offset to, which is not below its start, or to the beginning of
 // the batch that holds it. The log is Frozen until that is durable; then Advanced has it. False:
 // it is on its way to another core, which has to do it.
-func (s *Shard) Truncate(l *Log, to int64) bool {
+func (s *Shard) Truncate(l *Log, to int64) bool { return s.truncate(&truncation{log: l, to: to}) }
+
+func (s *Shard) truncate(c *truncation) bool {
+	l, to := c.log, c.to
 	invariant.Check(l.host == s && !l.dropped && !l.cutting && (to >= l.marks.Start || to == Nothing))
 	if s.move.log == l {
 		if s.move.stage == MoveWriting || s.move.stage == MoveDone {
@@ -77,8 +81,8 @@ func (s *Shard) Truncate(l *Log, to int64) bool {
 		}
 		s.move.enter(MoveFailed)
 	}
-	l.cutting = true
-	s.cut.settling = append(s.cut.settling, &truncation{log: l, to: to, last: s.j.Staged()})
+	l.cutting, c.last = true, s.j.Staged()
+	s.cut.settling = append(s.cut.settling, c)
 	return true
 }
 
@@ -163,6 +167,9 @@ func (s *Shard) writeTruncated() {
 		for _, c := range taken {
 			r := c.work.rec
 			edits = append(edits, manifest.Becomes(r, &c.mark))
+			if c.to == Nothing {
+				edits = append(edits, manifest.Purged(r.TP, c.purged))
+			}
 			if c.clean.dirty > r.End {
 				edits = append(edits, manifest.Cleaned(r.TP, r.End, c.clean.plain))
 			}
@@ -230,6 +237,9 @@ func (s *Shard) loadTruncated(c *truncation) {
 	l.recovered()
 	l.marks.LastStable = min(m.LastStable, r.End)
 	l.clean.dirty = min(c.clean.dirty, r.End)
+	if c.to == Nothing {
+		l.clean.purge.End = c.purged
+	}
 	c.mark.Set(s.core, s.checkpoint.number)
 	if len(c.above) == 0 {
 		s.thaw(l)

@@ -27,7 +27,7 @@ func (r *Runtime) Owns(partition int32) bool { return r.parts[partition] != nil 
 
 // Own begins to coordinate a partition of the topic, which has count of them: it is loaded.
 func (r *Runtime) Own(topic protocol.TopicID, partition, count int32, log Log) {
-	p := &part{index: partition, topic: topic, log: log}
+	p := &part{index: partition, count: count, topic: topic, log: log}
 	r.parts[partition] = p
 	r.machine.Loading(partition, count)
 	r.awaitCommitted(p, log.Marks().End, time.Millisecond)
@@ -116,6 +116,8 @@ func (r *Runtime) readSnapshot(p *part) {
 		err   error
 	}
 	files, name, dir := r.o.FS, r.file(p), r.o.Directory
+	m := p.log.Marks() // before markers come that the snapshot has not seen
+	p.purge = m.Purge.Version
 	r.core.Work(func() any {
 		b, err := files.ReadFile(name)
 		if err != nil {
@@ -128,7 +130,6 @@ func (r *Runtime) readSnapshot(p *part) {
 			return // another log may be loading under this index by now
 		}
 		got := v.(result)
-		m := p.log.Marks()
 		whole := func() { r.load(p, 0) }
 		switch {
 		case errors.Is(got.err, fs.ErrNotExist):
@@ -139,13 +140,13 @@ func (r *Runtime) readSnapshot(p *part) {
 			r.o.Log.Warn("a coordinator's state is rebuilt from its log", "topic", r.o.Topic,
 				"partition", p.index, "file", name, "err", got.err)
 			r.forget(p, whole)
-		case got.saved.End > m.High:
-			// A power loss took what was not durable. The file must go before new records get
-			// the offsets that it speaks of.
+		case got.saved.End > m.LastStable:
+			// A power loss took what was not durable: records, or markers of theirs. The file must go before new
+			// records get the offsets that it speaks of.
 			r.o.Log.Warn("a coordinator's state is ahead of its log: rebuilt", "topic", r.o.Topic,
-				"partition", p.index, "state", got.saved.End, "log", m.High)
+				"partition", p.index, "state", got.saved.End, "log", m.LastStable)
 			r.forget(p, whole)
-		case got.saved.End < m.Cleaned: // it may have what a tombstone deleted that is gone
+		case m.outdates(got.saved.End):
 			whole()
 		default:
 			p.covered, p.size = got.saved.End, int64(got.size)
@@ -186,6 +187,8 @@ func (r *Runtime) load(p *part, offset int64) {
 	p.log.Read(offset, high, func(batches []byte, ok bool) {
 		switch {
 		case p.left:
+		case p.log.Marks().Purge.Overtakes(offset, p.purge):
+			r.reload(p)
 		case !ok:
 			r.core.After(r.core.Now().Mono+readAgain, func() { r.load(p, offset) })
 		case len(batches) == 0 && p.log.Marks().High > high: // a marker came meanwhile
@@ -201,6 +204,15 @@ func (r *Runtime) load(p *part, offset int64) {
 				func(m Marker) { r.machine.Marker(p.index, m) }))
 		}
 	})
+}
+
+// reload begins a load anew.
+func (r *Runtime) reload(p *part) {
+	r.Do(func(out *Effects) { r.machine.Unload(r.core.Now(), p.index, out) })
+	r.grow(p, -int(p.behind))
+	p.covered, p.size = 0, 0
+	r.machine.Loading(p.index, p.count)
+	r.readSnapshot(p)
 }
 
 // Marker tells the machine of a marker that was committed in a partition. One that comes in a load is

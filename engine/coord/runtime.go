@@ -11,6 +11,7 @@ import (
 	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/protocol/batch"
+	"millrace/segment/compact"
 	"millrace/segment/producer"
 )
 
@@ -38,11 +39,15 @@ type Log interface {
 // Marks are offsets of a log.
 type Marks struct {
 	Start      int64 // the first that is there
-	Cleaned    int64 // tombstones below it may have been compacted away
+	Inherited  int64 // the end of what other leaders may have written
 	LastStable int64 // no transaction is open below it
 	High       int64 // the end of what is committed
 	End        int64 // and of what may come to be
+	Purge      compact.Purge
 }
+
+// outdates says that the log does not continue a snapshot that ends there.
+func (m Marks) outdates(end int64) bool { return end < max(m.Inherited, m.Purge.End) }
 
 // Options of a Runtime.
 type Options struct {
@@ -83,16 +88,18 @@ type Runtime struct {
 // part is a partition that this core has. Its fields but left are void once it has it no more.
 type part struct {
 	index   int32
+	count   int32 // of its topic's partitions
 	topic   protocol.TopicID
 	log     Log
-	covered int64 // its snapshot has all records below this offset
-	size    int64 // of the snapshot's file, 0: there is none
-	behind  int64 // bytes of log behind it
-	flying  int   // batches that are not committed yet
-	ready   bool  // loaded
-	open    bool  // a transaction without an end keeps it from having snapshots
-	paused  bool  // it is about to be another core's
-	left    bool  // it is another core's, or gone
+	covered int64  // its snapshot has all records below this offset
+	size    int64  // of the snapshot's file, 0: there is none
+	behind  int64  // bytes of log behind it
+	purge   uint64 // the version under which its load began
+	flying  int    // batches that are not committed yet
+	ready   bool   // loaded
+	open    bool   // a transaction without an end keeps it from having snapshots
+	paused  bool   // it is about to be another core's
+	left    bool   // it is another core's, or gone
 }
 
 // loadWaiter is called when all partitions are loaded.

@@ -14,6 +14,7 @@ import (
 	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/protocol/batch"
+	"millrace/segment/compact"
 	"millrace/segment/producer"
 )
 
@@ -146,19 +147,33 @@ func (w *world) run(d time.Duration) {
 	}
 }
 
-// memLog is a partition; what is appended is committed at once unless it is held.
-type memLog struct {
-	w       *world
-	batches []batch.View
-	end     int64
-	cleaned int64
-	full    bool
-	held    bool
-	waits   []func()
-	read    int // batches, by anybody
+// step lets so many things happen that are due.
+func (w *world) step(n int) {
+	for range n {
+		if i := slices.IndexFunc(w.due, func(e event) bool { return e.at <= w.now.Mono }); i >= 0 {
+			next := w.due[i]
+			w.due = slices.Delete(w.due, i, i+1)
+			next.do()
+		}
+	}
 }
 
-func (l *memLog) Marks() Marks { return Marks{Cleaned: l.cleaned, LastStable: l.end, High: l.end} }
+// memLog is a partition; what is appended is committed at once unless it is held.
+type memLog struct {
+	w        *world
+	batches  []batch.View
+	end      int64
+	purge    compact.Purge
+	unstable int64 // so many records at its end
+	full     bool
+	held     bool
+	waits    []func()
+	read     int // batches, by anybody
+}
+
+func (l *memLog) Marks() Marks {
+	return Marks{Purge: l.purge, LastStable: l.end - l.unstable, High: l.end}
+}
 
 func (l *memLog) Read(offset, end int64, then func([]byte, bool)) {
 	var b []byte
@@ -304,25 +319,13 @@ func TestRuntimeMarkersInLoad(t *testing.T) {
 		l := w.logs[0]
 		var b batch.Builder
 		store := func(v batch.View) { l.Append(v, 0, func(protocol.Code) {}) }
-		for _, name := range []string{"x", "y"} {
-			b.Reset(batch.Options{Transactional: true, Idempotent: true, ProducerID: 5})
-			b.Add(0, []byte(name), []byte("1"), nil)
-			v, _ := b.Finish()
-			store(v)
-			if name == "x" {
-				store(batch.EndTxn(&b, batch.Commit, 5, 0, 0, 0))
-			}
-		}
+		l.store(5, "x", []byte("1"))
+		store(batch.EndTxn(&b, batch.Commit, 5, 0, 0, 0))
+		l.store(5, "y", []byte("1"))
 		w.run(time.Millisecond)
 		n := w.node()
 		n.own(0)
-		for range steps {
-			if len(w.due) > 0 && w.due[0].at <= w.now.Mono {
-				next := w.due[0]
-				w.due = w.due[1:]
-				next.do()
-			}
-		}
+		w.step(steps)
 		store(batch.EndTxn(&b, batch.Abort, 5, 0, 0, 0))
 		n.Marker(0, Marker{Producer: 5})
 		w.run(time.Millisecond)
@@ -353,12 +356,64 @@ func TestRuntimeSnapshotOlderThanTombstone(t *testing.T) {
 			kept = append(kept, v) // the last of names 0 and 2
 		}
 	}
-	l.batches, l.cleaned = kept, l.end
+	l.batches, l.purge.End = kept, l.end
 	b := w.node()
 	b.own(0)
 	w.run(time.Second)
 	if got := b.has(0); got != a.has(0) || strings.Contains(got, "name 1") {
 		t.Errorf("%s\nwant %s", got, a.has(0))
+	}
+}
+
+// store appends a record, in a transaction unless pid is 0.
+func (l *memLog) store(pid int64, name string, value []byte) {
+	var b batch.Builder
+	b.Reset(batch.Options{Transactional: pid > 0, Idempotent: pid > 0, ProducerID: pid})
+	b.Add(0, []byte(name), value, nil)
+	v, _ := b.Finish()
+	l.Append(v, 0, func(protocol.Code) {})
+}
+
+// Compaction removes a record and its tombstone at any moment of a load, or of the snapshot that follows it.
+func TestRuntimeOvertakenByAPurge(t *testing.T) {
+	for steps := range 24 {
+		w := newWorld(t)
+		l := w.logs[0]
+		l.store(0, "deleted", []byte("1"))
+		l.store(0, "x", []byte("1"))
+		l.store(0, "deleted", nil)
+		l.store(0, "x", make([]byte, 3000))
+		l.store(0, "x", []byte("2"))
+		w.run(time.Millisecond)
+		a, b := w.node(), w.node()
+		a.own(0)
+		w.step(steps)
+		l.batches, l.purge = l.batches[3:], compact.Purge{End: 3, Version: 1}
+		w.run(time.Second)
+		b.own(0)
+		if w.run(time.Second); a.has(0) != "x=2" || b.has(0) != "x=2" {
+			t.Errorf("after %d steps: %s; at the next start: %s", steps, a.has(0), b.has(0))
+		}
+	}
+}
+
+// A snapshot has a record as committed, and a power loss takes the marker, which lay behind the snapshot's end.
+func TestRuntimeSnapshotOutlivesMarker(t *testing.T) {
+	w := newWorld(t)
+	l := w.logs[0]
+	l.store(5, "x", make([]byte, 3000))
+	l.store(6, "y", []byte("1"))
+	l.Append(batch.EndTxn(new(batch.Builder), batch.Commit, 5, 0, 0, 0), 0, func(protocol.Code) {})
+	l.unstable = 2
+	a, b := w.node(), w.node()
+	a.own(0)
+	if w.run(time.Second); a.parts[0].covered != 1 {
+		t.Fatal("there is no snapshot")
+	}
+	l.batches, l.end = l.batches[:2], 2
+	b.own(0)
+	if w.run(time.Second); b.has(0) != "" {
+		t.Error("a record of an open transaction counts")
 	}
 }
 

@@ -47,8 +47,9 @@ type snapshotJob struct {
 	snap    *Snapshot // of one helper at a time
 	next    int64
 	end     int64
-	ends    bool  // all below end is in it, and the ends of transactions are looked for that began there
-	covered int64 // bytes of log that it covers
+	purge   uint64 // the version under which it began
+	ends    bool   // all below end is in it, and the ends of transactions are looked for that began there
+	covered int64  // bytes of log that it covers
 }
 
 // snapshotDir is where they are, named after the first ones.
@@ -96,10 +97,11 @@ func (r *Runtime) snapshotDue() *part {
 func (r *Runtime) beginSnapshot(j *snapshotJob) {
 	files, dir, name := r.o.FS, r.o.Directory, r.file(j.p)
 	topic, index, covered := j.p.topic, j.p.index, j.p.covered
-	start, cleaned := j.p.log.Marks().Start, j.p.log.Marks().Cleaned
+	m := j.p.log.Marks()
+	j.purge = m.Purge.Version
 	r.core.Work(func() any {
 		snap := NewSnapshot(topic, index)
-		if covered == 0 || covered < cleaned {
+		if covered == 0 || m.outdates(covered) {
 			return snap
 		}
 		b, err := files.ReadFile(name)
@@ -111,7 +113,7 @@ func (r *Runtime) beginSnapshot(j *snapshotJob) {
 			return snap
 		}
 		for e, ok := old.Next(); ok; e, ok = old.Next() {
-			if e.Offset >= start {
+			if e.Offset >= m.Start {
 				snap.Apply(e)
 			}
 		}
@@ -119,7 +121,7 @@ func (r *Runtime) beginSnapshot(j *snapshotJob) {
 		return snap
 	}, func(v any) {
 		j.snap = v.(*Snapshot)
-		j.next = max(j.snap.End, start)
+		j.next = max(j.snap.End, m.Start)
 		r.gather(j)
 	})
 }
@@ -136,7 +138,7 @@ func (r *Runtime) gather(j *snapshotJob) {
 	}
 	j.p.log.Read(j.next, end, func(batches []byte, ok bool) {
 		switch {
-		case j.p.left || j.p.paused || !ok || r.core.Draining():
+		case j.p.left || j.p.paused || !ok || r.core.Draining() || j.p.log.Marks().Purge.Overtakes(j.next, j.purge):
 			r.snaps.of = nil
 		case len(batches) == 0 && !j.ends && j.snap.Open():
 			j.next, j.ends = j.end, true

@@ -19,6 +19,9 @@ func Reader(b []byte) *Codec { return &Codec{b: b, reading: true} }
 // OK says that all fields were there. More may follow: those of a later version.
 func (c *Codec) OK() bool { return !c.short }
 
+// More says whether fields follow that an older version does not send.
+func (c *Codec) More() bool { return !c.reading || len(c.b) > 0 }
+
 // Int is a zigzag varint.
 func Int[T ~int8 | ~uint8 | ~int16 | ~int32 | ~uint32 | ~int64 | ~uint64 | ~int](c *Codec, v *T) {
 	if !c.reading {

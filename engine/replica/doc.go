@@ -19,4 +19,5 @@
 //	I3  A follower asks only when all of its log is durable, and takes High only while it follows.
 //	I4  A replica that is emptied is neither in sync nor an eligible leader.
 //	I5  A damaged one is emptied only when a leader has answered whose own copy is in service.
+//	I6  No replica has a record without the tombstone or marker that decides it, below its end.
 package replica

@@ -14,6 +14,7 @@ import (
 	"millrace/raftmeta"
 	"millrace/replication"
 	"millrace/segment"
+	"millrace/segment/compact"
 )
 
 // source is a stream from a core of a leader.
@@ -41,6 +42,7 @@ type following struct {
 	number uint64
 	core   int32         // of the leader + 1, if that has said it
 	high   int64         // the leader's
+	copied uint64        // under this version of the leader's Purge; 0: not known
 	stored segment.Seq   // the last entry of the journal that it has caused
 	retry  clock.Instant // it does not ask before
 }
@@ -205,6 +207,9 @@ func (s *Set) answered(r *Replica, m *answer) {
 // store takes what a leader has sent, or stops following. False: there is no room yet.
 func (s *Set) store(r *Replica, m *records, payload []byte) bool {
 	shard, l := s.o.Shard, r.Log
+	if s.overtaken(r, m.purge) {
+		return true
+	}
 	if m.counted {
 		admit := shard.Admit
 		if r.topic.Internal {
@@ -225,6 +230,20 @@ func (s *Set) store(r *Replica, m *records, payload []byte) bool {
 	s.core.Publish(r, s.Advanced(r))
 	if shard.SetStart(l, m.start); m.counted {
 		r.follow.stored = shard.Staged()
+	}
+	return true
+}
+
+// overtaken empties a replica that would miss tombstones or markers (I6), and says so. One that is empty takes the same
+// way once: what its copy will lack is durable before the first record.
+func (s *Set) overtaken(r *Replica, p compact.Purge) bool {
+	if p.End <= r.Log.Purge().End && !p.Overtakes(r.Log.Marks().End, r.follow.copied) || mutant.PurgeUnseen {
+		r.follow.copied = p.Version
+		return false
+	}
+	s.unfollow(r, false)
+	if r.Log.Fault() == nil && s.o.Shard.Empty(r.Log, p.End) {
+		s.cutting(r, segment.Nothing, "its leader has removed tombstones or markers that it lacks")
 	}
 	return true
 }

@@ -3,6 +3,7 @@ package replica
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"millrace/engine/peer"
 	"millrace/internal/mutant"
@@ -10,6 +11,7 @@ import (
 	"millrace/protocol"
 	"millrace/replication"
 	"millrace/segment"
+	"millrace/segment/compact"
 )
 
 // sink is a stream to a core of a follower.
@@ -45,6 +47,8 @@ const (
 	// pieceMax is the payload of one message, unless one batch is larger.
 	pieceMax = 512 << 10
 	readsMax = 2
+	// purgeDelay is how long tombstones wait for a follower that has stopped copying.
+	purgeDelay = time.Minute
 )
 
 // sent is a message that is to be acknowledged.
@@ -134,7 +138,7 @@ func (f *feed) answer() {
 	if old := r.feedTo(k.link.Node); old != nil {
 		old.redirect(s.o.Core)
 	}
-	m := answer{number: f.want.number, core: -1, Answer: r.Rules().Answer(f.want.Want)}
+	m := answer{number: f.want.number, core: -1, Answer: r.Rules().Answer(f.want.Want, r.candidate(k.link.Node))}
 	m.fields(k.link.Begin(kindAnswer))
 	k.link.End(nil)
 	if m.Verdict == replication.Conflict {
@@ -151,6 +155,11 @@ func (f *feed) answer() {
 	f.throttle()
 	f.enqueue()
 	s.watch(r)
+}
+
+// candidate says whether a follower may come to lead by a clean election.
+func (r *Replica) candidate(id protocol.NodeID) bool {
+	return r.Leader.InSync(id) || slices.Contains(r.Meta().ELR, id)
 }
 
 func (r *Replica) feedTo(id protocol.NodeID) *feed {
@@ -220,6 +229,7 @@ func (k *sink) fill(all bool) {
 func (f *feed) push() (more bool) {
 	k, s, l := f.stream, f.stream.set, f.of.Log
 	end, most := l.Marks().End, f.allowance()
+	l.DelayPurge(f.next, s.now.Mono.Add(purgeDelay))
 	if most <= 0 || l.Fault() != nil {
 		return false // until the next review
 	}
@@ -230,8 +240,8 @@ func (f *feed) push() (more bool) {
 	case segment.Cold:
 		f.reading, s.again = true, true
 		k.reads++
-		among := k.reads + k.lanes[catchingUp].Len()
-		s.core.Read(f.of, f.next, end, most, among, func(r segment.Result) { f.read(r, end) })
+		among, purge := k.reads+k.lanes[catchingUp].Len(), l.Purge()
+		s.core.Read(f.of, f.next, end, most, among, func(r segment.Result) { f.read(r, end, purge) })
 	default:
 		f.send(s.extents, end)
 		return f.next < end
@@ -239,17 +249,30 @@ func (f *feed) push() (more bool) {
 	return false
 }
 
-func (f *feed) read(got segment.Result, limit int64) {
+func (f *feed) read(got segment.Result, limit int64, before compact.Purge) {
 	s := f.stream.set
 	f.reading = false
 	f.stream.reads--
 	switch {
 	case f.of == nil:
 		segment.Release(s.o.Pool, got.Extents)
+	case f.of.Log.Purge() != before: // these may be of either version
+		segment.Release(s.o.Pool, got.Extents)
+		f.enqueue()
 	case got.Code == protocol.None:
 		f.send(got.Extents, limit)
 		f.enqueue()
 	} // else the next review tries again
+}
+
+// purge is the log's, if it concerns the follower. It ends above High after the unclean election of a half-made copy:
+// nobody is emptied for that who may lead, or be proposed as in sync meanwhile (I4).
+func (f *feed) purge() compact.Purge {
+	r, p := f.of, f.of.Log.Purge()
+	if f.to >= p.End || f.to >= r.Leader.High() && (f.to >= r.Leader.EpochStart() || r.candidate(f.stream.link.Node)) {
+		return compact.Purge{}
+	}
+	return p
 }
 
 // send sends batches. None at all says that there are none below the limit.
@@ -257,7 +280,7 @@ func (f *feed) send(batches []segment.Extent, limit int64) {
 	k, marks := f.stream, f.of.Log.Marks()
 	acked, _ := f.of.Leader.Has(k.link.Node) // no log starts above what it has durable
 	m := records{number: f.want.number, from: f.next, to: limit, start: min(marks.Start, acked), high: marks.High}
-	m.sum = seed(f.of.Log)
+	m.sum, m.purge = seed(f.of.Log), f.purge()
 	size, ok := m.sumUp(batches, &k.set.header)
 	if !ok { // the next read finds out what is wrong
 		segment.Release(k.set.o.Pool, batches)

@@ -8,6 +8,7 @@ import (
 	"millrace/protocol/batch"
 	"millrace/replication"
 	"millrace/segment"
+	"millrace/segment/compact"
 )
 
 // Kinds of messages.
@@ -69,6 +70,7 @@ type records struct {
 	start, high int64
 	sum         uint32
 	counted     bool // by acks: it has something to store
+	purge       compact.Purge
 }
 
 func (m *records) fields(c *peer.Codec) {
@@ -79,6 +81,10 @@ func (m *records) fields(c *peer.Codec) {
 	peer.Int(c, &m.high)
 	peer.Int(c, &m.sum)
 	c.Bool(&m.counted)
+	if c.More() {
+		peer.Int(c, &m.purge.End)
+		peer.Int(c, &m.purge.Version)
+	}
 }
 
 // tell sends a message of one number.

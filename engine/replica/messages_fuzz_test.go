@@ -39,6 +39,14 @@ func TestHeaderThatFaults(t *testing.T) {
 	}
 }
 
+func TestRecordsOfAnOlderLeader(t *testing.T) {
+	var m records
+	c := peer.Reader([]byte{2, 10, 24, 0, 0, 0, 2})
+	if m.fields(c); !c.OK() || m != (records{number: 1, from: 5, to: 12, counted: true}) {
+		t.Errorf("%+v", m)
+	}
+}
+
 func FuzzMessages(f *testing.F) {
 	f.Add([]byte{2, 10, 24, 0, 0, 0, 2}, twoBatches())
 	f.Fuzz(func(t *testing.T, fields, payload []byte) {

@@ -48,7 +48,8 @@ func (r *Replica) Rules() replication.Log {
 	m := r.Log.Marks()
 	return replication.Log{
 		Marks:  replication.Marks{Start: m.Start, High: m.High, Durable: m.Durable, End: m.End},
-		Epochs: r.Log.Epochs(), Compacted: r.Log.Config().Compact, Unclean: r.Meta().Unclean,
+		Epochs: r.Log.Epochs(), Compacted: r.Log.Config().Compact,
+		Purged: r.Log.Purge().End, Unclean: r.Meta().Unclean,
 	}
 }
 
@@ -142,12 +143,17 @@ func (r *Replica) LowWatermark() int64 {
 
 // cut truncates the log. The core assigns the replica again when that is done.
 func (s *Set) cut(r *Replica, to int64, why string) {
-	m := r.Log.Marks()
-	if m.End == 0 || r.Log.Fault() != nil && !r.Log.Damaged() || !s.o.Shard.Truncate(r.Log, to) {
-		return
+	if r.Log.Marks().End > 0 && (r.Log.Fault() == nil || r.Log.Damaged()) && s.o.Shard.Truncate(r.Log, to) {
+		s.cutting(r, to, why)
 	}
-	s.Stats.Truncations++
-	r.saved, r.follow.high = 0, 0
-	s.say(s.o.Log.Info, "a replica is truncated", r, "why", why, "to", max(to, 0), "end", m.End, "high", m.High)
+}
+
+// cutting follows a truncation that storage has begun.
+func (s *Set) cutting(r *Replica, to int64, why string) {
+	if m := r.Log.Marks(); m.End > 0 {
+		s.Stats.Truncations++
+		s.say(s.o.Log.Info, "a replica is truncated", r, "why", why, "to", max(to, 0), "end", m.End, "high", m.High)
+	}
+	r.saved, r.follow.high, r.follow.copied = 0, 0, 0
 	s.core.Cut(r, to)
 }

@@ -170,4 +170,6 @@ const (
 	ChangeUnasked = false
 	// HighAfterWant: a follower names its High to the leader, and raises it just afterwards.
 	HighAfterWant = false
+	// PurgeUnseen: a follower goes on where its leader has removed tombstones and markers.
+	PurgeUnseen = false
 )

@@ -24,7 +24,7 @@ var (
 	AckStaged, AckRefused, HighBeforeCut                   bool
 	NeverDiverge, OldGeneration, OpenEarly                 bool
 	NoLease, BeyondUnasked, FenceUnasked, RepeatUnasked    bool
-	ChangeUnasked, HighAfterWant                           bool
+	ChangeUnasked, HighAfterWant, PurgeUnseen              bool
 )
 
 // TrustRest takes bits that flip while the broker runs, which the simulation does not have.
@@ -65,7 +65,7 @@ var All = []Mutant{
 	{"never-diverge", &NeverDiverge}, {"old-generation", &OldGeneration}, {"open-early", &OpenEarly},
 	{"no-lease", &NoLease},
 	{"beyond-unasked", &BeyondUnasked}, {"fence-unasked", &FenceUnasked}, {"repeat-unasked", &RepeatUnasked},
-	{"change-unasked", &ChangeUnasked}, {"high-after-want", &HighAfterWant},
+	{"change-unasked", &ChangeUnasked}, {"high-after-want", &HighAfterWant}, {"purge-unseen", &PurgeUnseen},
 }
 
 // Use switches m on, and all others off.

@@ -39,6 +39,7 @@ type clusterRun struct {
 	pipes []*pipe
 
 	harsh      bool // in every second run: faults that insist, broken links, throttles, more kinds of clients
+	purging    bool // in every fifth: see cluster_purge.go
 	durability segment.Durability
 	little     *rand.Rand // nil: brokers have memory enough
 	also       []string   // log directories beside the first
@@ -79,7 +80,7 @@ type node struct {
 // RunCluster runs one seed of three or four brokers. An error names the rule that was broken.
 func RunCluster(seed uint64) (res Result, err error) {
 	w := New(seed)
-	c := &clusterRun{w: w, rng: w.Rand(), cut: map[[2]protocol.NodeID]int{}, harsh: seed%2 == 0}
+	c := &clusterRun{w: w, rng: w.Rand(), cut: map[[2]protocol.NodeID]int{}, harsh: seed%2 == 0, purging: seed%5 == 2}
 	defer func() {
 		for _, n := range c.nodes {
 			w.note(n.w.Trace())
@@ -98,6 +99,11 @@ func RunCluster(seed uint64) (res Result, err error) {
 	c.found(seed)
 	c.startClients()
 	c.startFaults()
+	if c.purging {
+		c.writeAndDelete(c.part("keyed"))
+		c.w.After(c.upTo(2*time.Second), c.stayAway)
+		c.runFor(4*time.Second, never)
+	}
 	c.runFor(time.Duration(3+c.rng.IntN(4))*time.Second, never)
 	c.finish()
 	return res, nil
@@ -163,10 +169,10 @@ func (c *clusterRun) found(seed uint64) {
 	c.create("trim", 1)
 	c.create("churn", 1)
 	c.create("ledger", 2)
-	c.create("keyed", 1, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0.01")
+	c.create("keyed", 1, c.compaction("min.cleanable.dirty.ratio", "0.01")...)
 	c.create("unclean", 1, raftmeta.UncleanElection, "true", raftmeta.MinInSync, "1")
-	c.create(admin.OffsetsTopic, 1, "cleanup.policy", "compact")
-	c.create(admin.TransactionsTopic, 1, "cleanup.policy", "compact")
+	c.create(admin.OffsetsTopic, 1, c.compaction()...)
+	c.create(admin.TransactionsTopic, 1, c.compaction()...)
 	c.create(admin.SharesTopic, 1, "retention.ms", "-1")
 }
 

@@ -71,6 +71,9 @@ func (n *node) inspect() {
 		}
 		if m.End < was.marks.End {
 			c.w.Tally[Truncated]++
+			if m.End < r.Log.Purge().End {
+				c.w.Tally[Recopied]++
+			}
 		}
 		grown := was.marks.End > 0 && m.End > max(was.marks.End, m.Start)
 		c.check(!grown || r.Log.Epochs().At(m.End-1) <= r.Meta().LeaderEpoch,
@@ -244,7 +247,9 @@ func (c *clusterRun) readAll(p *modelPart, from func() *node, at int64) map[int6
 			if before, known := last[string(r.Key)]; known && p.compacted {
 				delete(got, before)
 			}
-			got[r.Offset], last[string(r.Key)] = value, r.Offset
+			if r.Value != nil {
+				got[r.Offset], last[string(r.Key)] = value, r.Offset
+			}
 		}, func(to, high int64, code protocol.Code) {
 			if at, over = to, code == protocol.None && to >= high; !over {
 				c.w.After(time.Millisecond, next)

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,7 +35,7 @@ type transactor struct {
 	id     string
 	modern bool // transaction.version 2
 	as     owner
-	seq    int32 // the same for both partitions
+	seq    int32 // the same for all partitions
 	input  int64 // the next to take
 	unsure bool  // a request of this epoch may yet arrive
 	open   *clusterTxn
@@ -156,7 +157,10 @@ func (t *transactor) begin() {
 	t.open = &clusterTxn{name: fmt.Sprint("transfer-", len(c.txns)), id: t.id, input: t.input, fate: abortedTxn}
 	c.txns = append(c.txns, t.open)
 	to := c.partsOf("ledger")
-	t.write(to[0], func() { t.write(to[1], func() { t.book(t.end) }) })
+	if c.purging {
+		to = slices.Insert(to, 0, c.part("keyed"))
+	}
+	t.write(to)
 }
 
 // enlisted sends a request to a partition; in the older protocol another one adds that to the transaction first.
@@ -177,14 +181,26 @@ func (t *transactor) version(older int16) int16 {
 	return older
 }
 
-func (t *transactor) write(p *modelPart, then func()) {
+// keyedPrefix is before a transaction's name in the compacted topic, where it may be overwritten.
+const keyedPrefix = "keyed "
+
+// write writes to one partition after the other, and goes on to the end of the transaction.
+func (t *transactor) write(to []*modelPart) {
+	if len(to) == 0 {
+		t.book(t.end)
+		return
+	}
+	p, value := to[0], t.open.name
+	if p.compacted {
+		value = keyedPrefix + value
+	}
 	req := produceTo(p.tp.Topic, p.tp.Partition, t.run.batchOf(batch.Options{Idempotent: true, Transactional: true,
-		ProducerID: t.as.pid, ProducerEpoch: t.as.epoch, BaseSequence: t.seq}, t.open.name))
+		ProducerID: t.as.pid, ProducerEpoch: t.as.epoch, BaseSequence: t.seq}, value))
 	req.Version, req.TransactionID, req.Topics[0].Topic = t.version(11), &t.id, p.topic
 	t.enlisted(&kmsg.AddPartitionsToTxnRequest{Version: 3, TransactionalID: t.id, ProducerID: t.as.pid,
 		ProducerEpoch: t.as.epoch,
 		Topics:        []kmsg.AddPartitionsToTxnRequestTopic{{Topic: p.topic, Partitions: []int32{p.tp.Partition}}},
-	}, p, req, then)
+	}, p, req, func() { t.write(to[1:]) })
 }
 
 func (t *transactor) book(then func()) {
@@ -225,6 +241,7 @@ func (c *clusterRun) exactlyOnce(visible map[string]int) {
 		n := visible[x.name]
 		c.check(n == 0 && x.fate != committedTxn || n == 2 && x.fate != abortedTxn, "%s is %s, and has %d of 2 records",
 			x.name, x.fate, n)
+		c.check(n > 0 || visible[keyedPrefix+x.name] == 0, "%s is aborted, and read in a compacted topic", x.name)
 		if n > 0 {
 			c.check(x.input == taken[x.id], "%s of %s takes input %d, not %d", x.name, x.id, x.input, taken[x.id])
 			taken[x.id]++

@@ -114,6 +114,7 @@ const (
 	Partitioned
 	Paused
 	Emptied
+	Recopied
 	Squeezed
 	Rotten
 	Administered
@@ -161,7 +162,8 @@ var counterNames = [numCounters]string{
 	"sends without a copy", "pages made resident for a send",
 
 	"leaders changed", "eligible replicas elected", "unclean elections", "reassignments", "proposals without an answer",
-	"times without a quorum", "network partitions", "brokers paused", "disks replaced", "disks full",
+	"times without a quorum", "network partitions", "brokers paused", "disks replaced",
+	"replicas overtaken by a purge", "disks full",
 	"replicas damaged", "changes of topics made through any broker",
 	"logins by SASL", "requests of guests allowed", "requests of guests denied", "TLS records changed on their way",
 	"answers with a throttle time",
@@ -235,7 +237,7 @@ var Scenarios = []Scenario{
 			Acked, Consumed, Commits, Trims, Transactions, Truncated, PowerLosses, Kills, CleanStops, Hiccups, Jumps,
 			Elected, Eligible, Unclean, Reassigned, Undecided, Leaderless, Partitioned, Paused, Emptied, Squeezed,
 			Populated, Drops, Fenced, Handed, Shared, Redelivered, Settled, Greedy, Rotten, JournalErrors,
-			Administered, Assigned, Standbys,
+			Administered, Assigned, Standbys, Recopied,
 		},
 	},
 	{

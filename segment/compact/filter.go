@@ -13,6 +13,7 @@ type Filter struct {
 	Keys            *OffsetMap
 	Now             int64 // wall clock, ms
 	DeleteRetention int64 // delete.retention.ms
+	NoPurge         bool  // tombstones and markers stay beyond their time
 	Bound           int64 // of the round: the batch that ends there stays, even empty
 	Producers       map[int64]Last
 	InflateMost     int // what a batch may inflate to
@@ -20,6 +21,7 @@ type Filter struct {
 	Records uint64 // seen
 	Kept    uint64
 	Unread  uint64 // batches whose records cannot be read
+	Purged  int64  // behind the last tombstone or marker that went because its time was over
 
 	txn     transactions
 	rewrite batch.Rewriter
@@ -42,8 +44,9 @@ func (f *Filter) Batch(v batch.View) (batch.View, error) {
 	discard := f.txn.discards(v)
 	emptyTxn := discard && v.IsControl()
 	if v.IsControl() && discard { // and only when its time is over
-		horizon, set := v.DeleteHorizon()
-		discard = set && horizon <= f.Now
+		if discard = f.expired(v); discard && v.Count() > 0 {
+			f.Purged = v.NextOffset()
+		}
 	}
 	f.Records += uint64(max(v.Count(), 0))
 	what := f.judge(v, discard)
@@ -58,6 +61,12 @@ func (f *Filter) Batch(v batch.View) (batch.View, error) {
 		return f.rewrite.Empty(v), nil
 	}
 	return nil, nil
+}
+
+// expired says that the time of a batch's tombstones, or of its marker, is over.
+func (f *Filter) expired(v batch.View) bool {
+	horizon, set := v.DeleteHorizon()
+	return set && horizon <= f.Now && !f.NoPurge
 }
 
 func (f *Filter) judge(v batch.View, discard bool) verdict {
@@ -97,12 +106,13 @@ func (f *Filter) records(v batch.View, discard, emptyTxn bool) (batch.View, erro
 		return v, nil
 	}
 	horizon, set := v.DeleteHorizon()
+	expired := f.expired(v)
 	f.keep = f.keep[:0]
 	all, tombstones, kept := true, false, 0
 	it := v.Records(plain)
 	for some := f.Keys.next(&it); len(some) > 0; some = f.Keys.next(&it) {
 		for _, k := range some {
-			stays := v.IsControl() || f.retains(k, set, horizon)
+			stays := v.IsControl() || f.retains(k, expired)
 			f.keep = append(f.keep, stays)
 			if !stays {
 				all = false
@@ -145,12 +155,16 @@ func (f *Filter) plainOf(v batch.View, most int) (plain []byte, ok bool) {
 }
 
 // retains says whether a record stays (I2).
-func (f *Filter) retains(k keyed, set bool, horizon int64) bool {
+func (f *Filter) retains(k keyed, expired bool) bool {
 	if k.offset > f.Keys.Latest() {
 		return true
 	}
 	if k.keyless || k.offset < f.Keys.get(k.hash) {
 		return false
 	}
-	return !k.tombstone || !set || f.Now < horizon
+	if k.tombstone && expired {
+		f.Purged = k.offset + 1
+		return false
+	}
+	return true
 }

@@ -51,6 +51,7 @@ type Options struct {
 
 	Now             int64 // wall clock, ms
 	DeleteRetention int64
+	NoPurge         bool // see Filter
 	SegmentBytes    int64
 	IndexBytes      int64
 	InflateMost     int
@@ -78,6 +79,7 @@ type Group struct {
 	Size      int64
 	Same      bool  // byte for byte the only source: there is nothing to replace
 	First     int64 // greatest time of the first batch, −1: none
+	Purged    int64 // see Filter; 0: none of its sources' went
 }
 
 // Result is what a whole round came to.
@@ -338,7 +340,7 @@ func (r *Round) beginRewriting() error {
 	r.groups = Groups(r.o.Sources, r.o.SegmentBytes, r.o.IndexBytes)
 	r.filter = Filter{
 		Keys: r.keys, Now: r.o.Now, DeleteRetention: r.o.DeleteRetention, Bound: r.o.Bound,
-		Producers: r.o.Producers, InflateMost: r.o.InflateMost,
+		Producers: r.o.Producers, InflateMost: r.o.InflateMost, NoPurge: r.o.NoPurge,
 		txn: newTransactions(r.survey.Aborted()), plain: r.filter.plain,
 	}
 	r.phase, r.at = rewriting, 0
@@ -382,6 +384,7 @@ func (r *Round) copy(p *Progress, v batch.View) error {
 
 func (r *Round) endGroup(p *Progress) error {
 	g := r.cur
+	g.Purged, r.filter.Purged = r.filter.Purged, 0
 	r.open = false
 	r.group++
 	p.Group = &g

@@ -138,7 +138,7 @@ func (s *State) oldClean(b []byte, directory [16]byte) string {
 	}
 	n := le.Uint32(b[32:])
 	for b = b[oldCleanHead:]; n > 0; n-- {
-		tp, l, rest, ok := nextLog(b) // with no record: the flag was always 0
+		tp, l, rest, ok := nextLog(b, 1) // with no record: the flag was always 0
 		if !ok || l.Record != nil {
 			return "record"
 		}

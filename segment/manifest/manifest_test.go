@@ -41,7 +41,7 @@ func state() *State {
 		Logs: map[protocol.TopicPartition]Log{
 			partition(1, 0): {Dirty: 50, Plain: true, Swaps: []Swap{{3, segment(0, 10), m}, {9, segment(0, 30), m}}},
 			partition(1, 1): {Record: record(partition(1, 1), 3), mark: m},
-			partition(2, 7): {Dirty: 1 << 40, Record: record(partition(2, 7), 1), mark: m,
+			partition(2, 7): {Dirty: 1 << 40, Purged: 1 << 39, Record: record(partition(2, 7), 1), mark: m,
 				Swaps: []Swap{{5, segment(1<<33, 1<<34), m}}},
 		},
 	}
@@ -92,6 +92,16 @@ func TestFormats(t *testing.T) {
 				t.Fatalf("%d of %d bytes are taken for all", at, len(f.b))
 			}
 		}
+	}
+}
+
+// Version 1 does not say what was purged: it may be all that was compacted.
+func TestFirstVersion(t *testing.T) {
+	tp := partition(1, 0)
+	b := (&State{Logs: map[protocol.TopicPartition]Log{tp: {Dirty: 50}}}).encode(directory)
+	s, rule := Parse(framed.Seal(b[:stateHeader+logFixed], magic, 1, directory), directory)
+	if rule != "" || s.Logs[tp].Purged != 50 {
+		t.Fatalf("%s: %+v", rule, s)
 	}
 }
 

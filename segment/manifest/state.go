@@ -26,6 +26,7 @@ type Log struct {
 	Swaps  []Swap  // made since, oldest first
 	Dirty  int64   // first offset that compaction has not seen
 	Plain  bool    // no batch of a transaction lies below it
+	Purged int64   // tombstones and markers may be missing below it
 
 	mark *Mark // of Record
 }
@@ -129,6 +130,15 @@ func Cleaned(tp protocol.TopicPartition, dirty int64, plain bool) Edit {
 	}
 }
 
+// Purged notes up to where a log may lack tombstones and markers.
+func Purged(tp protocol.TopicPartition, end int64) Edit {
+	return func(s *State) {
+		l := s.Logs[tp]
+		l.Purged = end
+		s.Logs[tp] = l
+	}
+}
+
 // Swapped puts a compacted segment in its place.
 func Swapped(tp protocol.TopicPartition, generation uint64, g Segment, m *Mark) Edit {
 	return func(s *State) {
@@ -151,7 +161,7 @@ func (s *State) next(done func(*Mark) bool, gone func(protocol.TopicID) bool) St
 			l.Record, l.mark = nil, nil
 		}
 		l.Swaps = slices.DeleteFunc(slices.Clone(l.Swaps), func(w Swap) bool { return done(w.mark) })
-		if l.Record != nil || len(l.Swaps) > 0 || l.Dirty > 0 {
+		if l.Record != nil || len(l.Swaps) > 0 || l.Dirty > 0 || l.Purged > 0 {
 			n.Logs[tp] = l
 		}
 	}
@@ -161,13 +171,13 @@ func (s *State) next(done func(*Mark) bool, gone func(protocol.TopicID) bool) St
 // The file: its frame, and behind it the numbers of journal files u64 each, their directory, and
 // per log
 //
-//	 0 topic id 16    20 swaps u32      32 flags u64: 1 plain, 2 a record follows the swaps
-//	16 partition i32  24 first dirty i64
+//	 0 topic id 16    20 swaps u32        32 flags u64: 1 plain, 2 a record follows the swaps
+//	16 partition i32  24 first dirty i64  40 purged i64, from version 2 on
 //
 // then its swaps, generation u64 and segment each, and its record.
 const (
 	magic   = 0x4e414d4d // "MMAN"
-	version = 1
+	version = 2
 
 	stateHeader = framed.Header + 16
 	logFixed    = 40
@@ -213,6 +223,7 @@ func (l Log) append(b []byte, tp protocol.TopicPartition) []byte {
 	b = le.AppendUint32(b, uint32(len(l.Swaps)))
 	b = le.AppendUint64(b, uint64(l.Dirty))
 	b = le.AppendUint64(b, flags)
+	b = le.AppendUint64(b, uint64(l.Purged))
 	for i := range l.Swaps {
 		b = le.AppendUint64(b, l.Swaps[i].Generation)
 		b = AppendSegment(b, &l.Swaps[i].Segment)
@@ -225,7 +236,7 @@ func (l Log) append(b []byte, tp protocol.TopicPartition) []byte {
 
 // Parse reads a manifest. It says which rule is broken, "" for none.
 func Parse(b []byte, directory [16]byte) (s *State, rule string) {
-	b, _, rule = framed.Open(b, magic, version, directory)
+	b, written, rule := framed.Open(b, magic, version, directory)
 	if rule != "" {
 		return nil, rule
 	}
@@ -244,7 +255,7 @@ func Parse(b []byte, directory [16]byte) (s *State, rule string) {
 	}
 	s.JournalDir, b = string(b[:path]), b[path:]
 	for ; logs > 0; logs-- {
-		tp, l, rest, ok := nextLog(b)
+		tp, l, rest, ok := nextLog(b, written)
 		if !ok {
 			return nil, "record"
 		}
@@ -256,8 +267,8 @@ func Parse(b []byte, directory [16]byte) (s *State, rule string) {
 	return s, ""
 }
 
-// nextLog splits the first log off b.
-func nextLog(b []byte) (tp protocol.TopicPartition, l Log, rest []byte, ok bool) {
+// nextLog splits the first log off b, which was written in that version.
+func nextLog(b []byte, written uint16) (tp protocol.TopicPartition, l Log, rest []byte, ok bool) {
 	if len(b) < logFixed {
 		return tp, l, nil, false
 	}
@@ -265,8 +276,14 @@ func nextLog(b []byte) (tp protocol.TopicPartition, l Log, rest []byte, ok bool)
 	tp.Partition = int32(le.Uint32(b[16:]))
 	swaps, flags := uint64(le.Uint32(b[20:])), le.Uint64(b[32:])
 	l.Dirty, l.Plain = int64(le.Uint64(b[24:])), flags&flagPlain != 0
-	b = b[logFixed:]
-	if swaps > uint64(len(b))/swapSize || l.Dirty < 0 {
+	l.Purged, b = l.Dirty, b[logFixed:] // for all that version 1 knows
+	if written > 1 {
+		if len(b) < 8 {
+			return tp, l, nil, false
+		}
+		l.Purged, b = int64(le.Uint64(b)), b[8:]
+	}
+	if swaps > uint64(len(b))/swapSize || l.Dirty < 0 || l.Purged < 0 {
 		return tp, l, nil, false
 	}
 	for ; swaps > 0; swaps-- {

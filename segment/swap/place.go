@@ -46,11 +46,11 @@ func (p *Place) Open(src compact.Source, side beside.Reader) (compact.File, chec
 
 // Commit makes the names of a group's files durable, and then says in the manifest that they
 // are the log's (the commit point of the swap). If there was no room to say so, the files go.
-func (p *Place) Commit(w *Swap, edit manifest.Edit) error {
+func (p *Place) Commit(w *Swap, edits ...manifest.Edit) error {
 	if err := p.in(func() error { return p.Files.SyncDir(p.Dir) }); err != nil {
 		return fmt.Errorf("%w %s: %w", ErrOutput, p.Dir, err)
 	}
-	void, err := p.Manifest.Commit(edit)
+	void, err := p.Manifest.Commit(edits...)
 	if err == nil {
 		return nil
 	}

@@ -1,0 +1,68 @@
+package segment
+
+import (
+	"testing"
+	"time"
+
+	"millrace/protocol/batch"
+)
+
+// round has compaction go over all that there is, when the time of older tombstones is over.
+func (d *dirtyLog) round() {
+	runs := d.shard.clean.stats.Runs
+	d.now.Mono, d.now.Wall = d.now.Mono.Add(time.Second), d.now.Wall+1000
+	d.record(0, "filler", 3000)
+	d.record(0, "filler", 3000)
+	d.cleanUntil(func() bool { return d.shard.clean.stats.Runs > runs })
+}
+
+func (d *dirtyLog) tombstone(key string) {
+	var b batch.Builder
+	b.Reset(batch.Options{})
+	b.Add(d.now.Wall, []byte(key), nil, nil)
+	v, _ := b.Finish()
+	d.append(v)
+}
+
+func TestPurge(t *testing.T) {
+	d := newEmptyLog(t, 4000)
+	d.record(1, "a", 1)
+	d.append(batch.EndTxn(new(batch.Builder), batch.Commit, 1, 0, 3, d.now.Wall))
+	d.record(0, "b", 1)
+	d.tombstone("b")
+	d.record(1, "c", 1) // the producer's last batch, which would keep the first marker
+	d.append(batch.EndTxn(new(batch.Builder), batch.Commit, 1, 0, 3, d.now.Wall))
+	last := d.log.Purge()
+	expect := func(when string, end int64, overtakes bool) {
+		t.Helper()
+		p := d.log.Purge()
+		if p.End != end || p.Overtakes(1, last.Version) != overtakes || p.Overtakes(0, 0) || p.Overtakes(end, 0) {
+			t.Fatalf("%s: %+v after %+v", when, p, last)
+		}
+		last = p
+	}
+	d.round()
+	expect("with a horizon", 0, false)
+	d.log.DelayPurge(1, d.now.Mono.Add(time.Hour))
+	d.round()
+	expect("while it is copied", 0, false)
+	d.now.Mono = d.now.Mono.Add(time.Hour)
+	d.round()
+	expect("without the tombstone", 4, true)
+	d.record(0, "a", 1)
+	d.round()
+	d.round()
+	expect("without the record of the transaction", 4, false)
+	d.round()
+	expect("without its marker", 4, true)
+	d.reopen()
+	expect("after a start", 4, true)
+	for _, end := range []int64{77, 0} {
+		d.shard.Empty(d.log, end)
+		d.settle()
+		expect("emptied", end, false)
+		d.reopen()
+		expect("emptied, after a start", end, end > 0)
+	}
+	d.stop()
+}
