@@ -69,6 +69,7 @@ func TestProduce(t *testing.T) {
 	for _, codec := range workload.Codecs {
 		w := onStub(workload.Produce, s)
 		w.Topic, w.Codec, w.Rate, w.Payload.Random = "of-"+codec, codec, workload.Rate{PerSecond: 2000}, 0.2
+		w.Warmup, w.Duration = 0, w.Warmup+w.Duration // which messages of a warm-up count depends on the machine
 		r := run(t, context.Background(), w)
 		whole(t, r)
 		stored := int64(0)
@@ -84,8 +85,8 @@ func TestProduce(t *testing.T) {
 				t.Errorf("%s: %d answers at %.1f s, %d acknowledged", codec, n, v.At, v.Acked)
 			}
 		}
-		if n := r.Latencies[result.Response].Count; n < 1195 || n > 1205 {
-			t.Errorf("%s: %d latencies of 1200 messages", codec, n)
+		if n := r.Latencies[result.Response].Count; n != stored {
+			t.Errorf("%s: %d latencies of %d messages", codec, n, stored)
 		}
 		plain := float64(r.AckedBytes)/float64(r.Acked) > 100
 		if plain != (codec == "none") {
