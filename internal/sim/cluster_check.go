@@ -216,7 +216,7 @@ func (c *clusterRun) compareAll() {
 			start = max(start, r.Log.Marks().Start)
 		}
 		for i, id := range replicas {
-			got := c.readAll(p, func() *node { return c.nodes[id-1] }, start)
+			got := c.readBetweenPurges(p, c.nodes[id-1], start)
 			if i == 0 {
 				first = got
 			}

@@ -41,3 +41,13 @@ func (c *clusterRun) stayAway() {
 		c.w.After(2*time.Second+c.upTo(4*time.Second), n.start)
 	}
 }
+
+// readBetweenPurges is readAll, done again if it may have missed a tombstone as any consumer would.
+func (c *clusterRun) readBetweenPurges(p *modelPart, n *node, start int64) map[int64]string {
+	for r, _ := n.broker.Replica(p.tp); ; {
+		before := r.Log.Purge()
+		if got := c.readAll(p, func() *node { return n }, start); r.Log.Purge() == before {
+			return got
+		}
+	}
+}
