@@ -259,11 +259,11 @@ func (l local) Read(offset, end int64, then func(batches []byte, ok bool)) {
 			if !ok {
 				r.Code = protocol.KafkaStorageError
 			}
-			if len(batches) == 0 && !p.gone && p.Leads() {
+			if r.Code != protocol.None && !p.gone && p.Leads() {
 				c.log.Error("a coordinator's records cannot be read", "topic", p.topic.meta.Name,
 					"partition", p.tp.Partition, "offset", offset, "code", r.Code.String())
 			}
-			then(batches, len(batches) > 0)
+			then(batches, r.Code == protocol.None) // none at all: compaction has left none up to end
 		}}
 	default:
 		later(nil, true)

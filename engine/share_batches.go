@@ -26,6 +26,9 @@ func (s *shareBatches) list(exts []segment.Extent, aborts []segment.Abort) {
 			break
 		}
 		x.Skip(size - len(v))
+		if v.Count() == 0 && v.ProducerID() < 0 { // a gap, of which members would get each offset: batch.Filler
+			r.First = r.Last
+		}
 		s.read, s.sizes, s.bytes = append(s.read, r), append(s.sizes, size), s.bytes+size
 		if v.IsTransactional() && !v.IsControl() && slices.ContainsFunc(aborts, func(a segment.Abort) bool {
 			return a.PID == v.ProducerID() && a.First <= r.First && r.First < a.Last

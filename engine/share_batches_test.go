@@ -9,6 +9,7 @@ import (
 
 	"millrace/engine/share"
 	"millrace/internal/arena"
+	"millrace/protocol/batch"
 	"millrace/segment"
 )
 
@@ -44,5 +45,13 @@ func TestGivenBatchesAreHeld(t *testing.T) {
 		if got, _ := c.copied(held); lent != 0 || !slices.Equal(s.read, read) || !bytes.Equal(got, want) {
 			t.Fatalf("%v of %v: %d bytes of %v, want %d", given, read, len(got), s.read, len(want))
 		}
+	}
+}
+
+func TestFillerIsAGap(t *testing.T) {
+	var s shareBatches
+	s.list([]segment.Extent{{Mem: batch.Filler(5, 1<<30, 0)}}, nil)
+	if !slices.Equal(s.read, []share.Range{{First: 1<<30 - 1, Last: 1<<30 - 1}}) {
+		t.Error(s.read)
 	}
 }

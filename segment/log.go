@@ -186,13 +186,13 @@ func (l *Log) roomFor(v batch.View, now int64) *seg {
 // shouldRoll is Kafka's rule: size, time between the first batch and this one, a
 // full index, or an offset that does not fit an index entry.
 func (l *Log) shouldRoll(g *seg, v batch.View, now int64) bool {
+	if v.NextOffset()-1-g.base > 1<<31-1 && g.end > g.base { // also one without batches, which was cut within a gap
+		return true
+	}
 	if g.size == 0 {
 		return false
 	}
 	if g.size+int64(len(v)) > l.segmentBytes() {
-		return true
-	}
-	if v.NextOffset()-1-g.base > 1<<31-1 {
 		return true
 	}
 	if offsets, _ := g.side.IndexBytes(); l.cfg.IndexBytes > 0 && offsets >= l.cfg.IndexBytes {

@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"slices"
+
 	"millrace/internal/clock"
 	"millrace/segment/compact"
 )
@@ -19,4 +21,10 @@ func (l *Log) DelayPurge(next int64, until clock.Instant) {
 // Empty truncates a log to Nothing, for a copy of one whose Purge ends at purged.
 func (s *Shard) Empty(l *Log, purged int64) bool {
 	return s.truncate(&truncation{log: l, to: Nothing, purged: purged})
+}
+
+// Compacted says that records may be missing in the log, whatever its cleanup.policy is by now.
+func (l *Log) Compacted() bool {
+	return l.cfg.Compact || l.clean.dirty > l.marks.Start ||
+		slices.ContainsFunc(l.segs, func(g *seg) bool { return g.gaps })
 }

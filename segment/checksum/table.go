@@ -39,10 +39,11 @@ func AppendEntries(b []byte, id ID, n int64, pieces []Piece) []byte {
 	c := entryChecker{seed: headCRC(id)}
 	for i := range pieces {
 		p := &pieces[i]
-		invariant.Check(p.End <= math.MaxUint32 && p.Next-id.Base <= math.MaxUint32)
+		invariant.Check(p.End <= math.MaxUint32)
 		at := len(b)
 		b = le.AppendUint32(b, uint32(p.End))
-		b = le.AppendUint32(b, uint32(p.Next-id.Base))
+		// Batches lie within 31 bits of the base, but a compacted segment may end with a gap of any length.
+		b = le.AppendUint32(b, uint32(min(p.Next-id.Base, math.MaxUint32)))
 		b = le.AppendUint32(b, p.Sum)
 		b = le.AppendUint32(b, c.check(n+int64(i), b[at:]))
 	}
