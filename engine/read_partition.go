@@ -164,16 +164,21 @@ func (c *Core) toRead(s *readSub, r *partitionRead) *partition {
 	if r.code = replication.Fence(r.epoch, part.epoch); r.code != protocol.None {
 		return nil
 	}
-	if r.code = c.mayRead(part, s.plan.followers); r.code != protocol.None {
+	r.code = c.mayRead(part, s.plan.followers)
+	m := part.Log.Marks()
+	switch {
+	case len(s.plan.rack) == 0:
+	case !part.Leads():
+		r.nearest = c.sendBack(part, r)
+	case r.code == protocol.None:
+		r.nearest = c.nearest(part, s.plan.rack, r.offset)
+	}
+	if r.code != protocol.None && r.nearest < 0 {
 		c.stats.FailedFetch++
 		return nil
 	}
-	m := part.Log.Marks()
-	r.high, r.lso, r.start = m.High, m.LastStable, m.Start
-	if len(s.plan.rack) > 0 {
-		if r.nearest = c.nearest(part, s.plan.rack, r.offset); r.nearest >= 0 {
-			return nil
-		}
+	if r.code, r.high, r.lso, r.start = protocol.None, m.High, m.LastStable, m.Start; r.nearest >= 0 {
+		return nil
 	}
 	return part
 }

@@ -57,7 +57,7 @@ const fetchHints = 16
 // fromFollowers is the first version of Fetch whose clients may read there (KIP-392).
 const fromFollowers = 11
 
-// mayRead says why a partition is not read. A follower that falls behind sends its readers back to the leader.
+// mayRead says why a partition is not read. A follower that falls behind is not.
 func (c *Core) mayRead(p *partition, followers bool) protocol.Code {
 	if followers && !p.Leads() && p.Follows() && slices.Contains(p.Meta().ISR, c.cfg.NodeID) {
 		return protocol.None
@@ -67,17 +67,30 @@ func (c *Core) mayRead(p *partition, followers bool) protocol.Code {
 
 // nearest is the follower in a client's rack that it had better read from, −1: none.
 func (c *Core) nearest(p *partition, rack []byte, offset int64) protocol.NodeID {
-	best, furthest := protocol.NodeID(-1), offset-1
-	if !p.Leads() || string(rack) == c.cfg.Rack || offset < p.Log.Marks().Start {
+	best, furthest := protocol.NodeID(-1), int64(-1)
+	if string(rack) == c.cfg.Rack || offset < p.Log.Marks().Start {
 		return best
 	}
 	for _, id := range p.Meta().ISR {
 		b := c.topics.image.Broker(id)
-		if end, follows := p.Leader.Has(id); follows && end > furthest && b.Active() && b.Rack == string(rack) {
+		if end, ok := p.Serves(id, offset); ok && end > furthest && b.Active() && b.Rack == string(rack) {
 			best, furthest = id, end
 		}
 	}
 	return best
+}
+
+// sendBack is the leader, for a consumer that was sent to a follower which cannot serve it; else −1. An error would
+// not do: franz-go and librdkafka stay where they are for minutes, as long as the leader is the same.
+func (c *Core) sendBack(p *partition, r *partitionRead) protocol.NodeID {
+	m, leader := p.Log.Marks(), p.Meta().Leader
+	if r.offset < m.Start {
+		p.Missed()
+	}
+	if r.code == protocol.None && m.Start <= r.offset && r.offset <= m.End || leader == c.cfg.NodeID {
+		return -1
+	}
+	return leader
 }
 
 // firsts are producers whose first batch for a partition came before this broker knew that it leads it: the client had

@@ -11,6 +11,7 @@
 //	stop    it takes no more of one           records  batches as they are stored, High, the log's start
 //	ack     so many records are durable
 //	limit   its part of a throttle
+//	start   of its log, which a consumer has missed
 //
 // Invariants:
 //

@@ -42,6 +42,7 @@ type following struct {
 	number uint64
 	core   int32         // of the leader + 1, if that has said it
 	high   int64         // the leader's
+	told   int64         // the start of its log, under this want
 	copied uint64        // under this version of the leader's Purge; 0: not known
 	stored segment.Seq   // the last entry of the journal that it has caused
 	retry  clock.Instant // it does not ask before
@@ -122,8 +123,18 @@ func (s *Set) unfollow(r *Replica, cannot bool) {
 	if !mutant.OldGeneration {
 		delete(f.stream.replicas, f.number)
 	}
-	f.state, f.stream = idle, nil
+	f.state, f.stream, f.told = idle, nil, 0
 	s.watch(r)
+}
+
+// Missed says that a consumer has asked for records below the log's start. A follower deletes by its own segments, and
+// its leader has to know that, or it would send the consumer here again.
+func (r *Replica) Missed() {
+	if f, m := &r.follow, (start{r.follow.number, r.Log.Marks().Start}); r.Follows() && m.offset > f.told {
+		f.told = m.offset
+		m.fields(f.stream.link.Begin(kindStart))
+		f.stream.link.End(nil)
+	}
 }
 
 func (s *Set) reviewFollower(r *Replica) (rest bool) {
@@ -196,7 +207,7 @@ func (s *Set) answered(r *Replica, m *answer) {
 			"leader", r.Meta().Leader, "committed", r.Log.Marks().High)
 	case to >= r.Log.Marks().High:
 		s.cut(r, to, "its leader has other records there")
-	case r.Log.Config().Compact || r.Log.Producers().MarkersFrom(min(to, r.Log.Marks().Start)):
+	case r.Log.Compacted() || r.Log.Producers().MarkersFrom(min(to, r.Log.Marks().Start)):
 		// What compaction and markers have done to older records cannot be undone.
 		s.cut(r, segment.Nothing, "an unclean election")
 	default:

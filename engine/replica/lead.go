@@ -67,6 +67,7 @@ type feed struct {
 	next            int64 // offset to send
 	to, high, start int64 // as the follower will have them
 	startAcked      int64
+	ownStart        int64 // of the follower, if that has told it
 
 	queued     bool
 	reading    bool
@@ -97,6 +98,11 @@ func (k *sink) Message(kind uint8, c *peer.Codec, _ []byte) bool {
 		var m stop
 		if m.fields(c); k.feeds[m.number] != nil {
 			k.feeds[m.number].end(m.cannot)
+		}
+	case kindStart:
+		var m start
+		if m.fields(c); c.OK() && k.feeds[m.number] != nil {
+			k.feeds[m.number].ownStart = m.offset
 		}
 	case kindLimit:
 		peer.Int(c, &k.quota.rate[Following])
@@ -160,6 +166,13 @@ func (f *feed) answer() {
 // candidate says whether a follower may come to lead by a clean election.
 func (r *Replica) candidate(id protocol.NodeID) bool {
 	return r.Leader.InSync(id) || slices.Contains(r.Meta().ELR, id)
+}
+
+// Serves says whether a follower can be read from an offset on, and up to where.
+func (r *Replica) Serves(id protocol.NodeID, offset int64) (end int64, ok bool) {
+	end, _ = r.Leader.Has(id)
+	f := r.feedTo(id)
+	return end, f != nil && f.ownStart <= offset && offset <= end
 }
 
 func (r *Replica) feedTo(id protocol.NodeID) *feed {

@@ -19,6 +19,7 @@ const (
 	kindLimit
 	kindAnswer
 	kindRecords
+	kindStart
 )
 
 type want struct {
@@ -47,6 +48,17 @@ type stop struct {
 func (m *stop) fields(c *peer.Codec) {
 	peer.Int(c, &m.number)
 	c.Bool(&m.cannot)
+}
+
+// start is where a follower's log begins.
+type start struct {
+	number uint64
+	offset int64
+}
+
+func (m *start) fields(c *peer.Codec) {
+	peer.Int(c, &m.number)
+	peer.Int(c, &m.offset)
 }
 
 type answer struct {

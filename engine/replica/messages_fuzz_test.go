@@ -51,7 +51,8 @@ func FuzzMessages(f *testing.F) {
 	f.Add([]byte{2, 10, 24, 0, 0, 0, 2}, twoBatches())
 	f.Fuzz(func(t *testing.T, fields, payload []byte) {
 		var m records
-		for _, read := range []peer.Fields{new(want).fields, new(stop).fields, new(answer).fields, m.fields} {
+		for _, read := range []peer.Fields{new(want).fields, new(stop).fields, new(start).fields,
+			new(answer).fields, m.fields} {
 			read(peer.Reader(fields))
 		}
 		if first, ok := m.sound(0, payload); ok && (first < 0 || first > m.to) {

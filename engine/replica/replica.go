@@ -48,7 +48,7 @@ func (r *Replica) Rules() replication.Log {
 	m := r.Log.Marks()
 	return replication.Log{
 		Marks:  replication.Marks{Start: m.Start, High: m.High, Durable: m.Durable, End: m.End},
-		Epochs: r.Log.Epochs(), Compacted: r.Log.Config().Compact,
+		Epochs: r.Log.Epochs(), Compacted: r.Log.Compacted(),
 		Purged: r.Log.Purge().End, Unclean: r.Meta().Unclean,
 	}
 }

@@ -351,6 +351,26 @@ func (s *sources) OnFetchBatchRead(b kgo.BrokerMetadata, _ string, _ int32, _ kg
 	s.bits.Or(1 << b.NodeID)
 }
 
+// Each replica deletes by its own segments. What the one in a consumer's rack has no more, the leader serves.
+func TestRackThatHasDeletedMore(t *testing.T) {
+	c := planTrio(t)
+	c.Settings["replica.selector.class"] = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+	c.start().written("-r 3")
+	m, err := c.Nodes[0].Metadata()
+	must(t, err)
+	p := m.Topics[0].Partitions[0]
+	follower := c.Nodes[p.Leader%3]
+	c.do(fmt.Sprint("config set broker ", follower.ID, " log.retention.ms=1"))
+	await(t, "retention", func() bool { return strings.Count(follower.Log(), "deleted by retention") >= 4 })
+	cl := dialled(t, c.Nodes[0].Addr, kgo.Rack(fmt.Sprint(follower.ID)), kgo.MetadataMinAge(50*time.Millisecond),
+		kgo.FetchMaxWait(100*time.Millisecond),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"plain": {p.Partition: kgo.NewOffset().AtStart()}}))
+	got := cl.PollFetches(within(t, 30*time.Second))
+	if must(t, got.Err()); got.Records()[0].Offset != 0 {
+		t.Errorf("it begins at %d", got.Records()[0].Offset)
+	}
+}
+
 func TestConsumersReadInTheirRack(t *testing.T) {
 	c := planTrio(t)
 	c.Settings["replica.selector.class"] = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
