@@ -68,6 +68,9 @@ func (g Log) Answer(w Want, candidate bool) Answer {
 	if w.LastEpoch < 0 || mutant.NeverDiverge { // it has no record to differ in
 		epoch, end = w.LastEpoch, g.End
 	}
+	if g.Compacted && w.Committed <= g.End { // a log that ends in a gap names an older epoch than that of its end
+		end = max(end, w.Committed)
+	}
 	sure := w.Next <= w.Committed
 	switch {
 	case w.Next == 0:

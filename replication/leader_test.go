@@ -121,6 +121,7 @@ func TestDivergence(t *testing.T) {
 		{"all is deleted", "....11", "00", 2, 0, "00", Restart},
 		{"its epoch is compacted away", "00...22", "0011", 3, 0, "001", Follow},
 		{"where they part is", "00...22", "0000", 1, 0, "0", Follow},
+		{"it ends in a gap", "0.1122", "0...", 4, 0, "0...", Follow},
 		{"the leader has lost records", "02", "000", 3, 0, "000", Conflict},
 		{"by an unclean election", "02", "000", 3, 2, "0", Follow},
 	} {

@@ -31,4 +31,5 @@ var Committed = []struct {
 	{"broker", 57832, "a transaction's offsets were refused for a guard that their log had lost by moving"},
 	{"cluster", 271, "a partition was frozen for its move while its leader answered a follower: a panic"},
 	{"cluster", 90, "a replaced coordinator refused a static member that had left at its successor"},
+	{"cluster", 467, "a leader took itself for damaged because the log of a follower ended in a gap"},
 }
