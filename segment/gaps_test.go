@@ -79,3 +79,28 @@ func TestDeletedSegmentGoesWhenSealed(t *testing.T) {
 	}
 	d.stop()
 }
+
+// The journal has records of a segment whose file was deleted, and more behind them than memory holds.
+func TestReplayBehindADeletedSegment(t *testing.T) {
+	d := newEmptyLog(t, 1<<20)
+	d.record(0, "a", 30_000)
+	d.o.JournalFile, d.o.JournalMax = 4<<20, 128<<20
+	d.reopen()
+	d.checkpoint()
+	file := d.log.segs[0].path(partdir.Log)
+	for range 400 {
+		d.put(d.log, makeBatch(t, 1, 30_000, d.now.Wall, 1))
+	}
+	for _, err := d.fs.Stat(file); err == nil; _, err = d.fs.Stat(file) { // and no longer: a checkpoint would follow
+		d.shard.SetStart(d.log, d.log.marks.High-300)
+		d.turn()
+		d.perform(1)
+	}
+	d.crash(false)
+	d.budget = 8 << 20
+	d.open()
+	if d.reopen(); d.first(101) != 101 || d.first(300) != 300 {
+		t.Error("other records are read")
+	}
+	d.stop()
+}

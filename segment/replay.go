@@ -211,9 +211,13 @@ func (r *replayer) makeRoom(n int) error {
 			return fmt.Errorf("segment: recovery: %d bytes of memory are too few", s.pool.Budget())
 		}
 		for _, l := range s.list {
-			if l != nil {
-				s.flushTo(l, l.tail.end)
+			if l == nil {
+				continue
 			}
+			if try > 1 {
+				s.skipAbsent(l)
+			}
+			s.flushTo(l, l.tail.end)
 		}
 		if err := s.settle(); err != nil {
 			return err
@@ -225,6 +229,16 @@ func (r *replayer) makeRoom(n int) error {
 	}
 	s.mem.pressed = false
 	return nil
+}
+
+// skipAbsent counts as written what belongs to segments whose files were deleted before the crash. It would keep all
+// later chunks of the log in memory, until the entry comes that tells of the deletion.
+func (s *Shard) skipAbsent(l *Log) {
+	for _, c := range l.tail.live() {
+		if to := c.ready(); c.seg.absent && to > c.flushed {
+			s.pieceDone(c, int32(len(s.fl.fly(c, to, false, true))), false)
+		}
+	}
 }
 
 // settle performs what the flusher wants, blocking.
