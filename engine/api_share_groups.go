@@ -25,7 +25,7 @@ func (c *Core) shareGroupOptions() shares.Options {
 		Topics:  imageTopics{c},
 		Version: func() int64 { return int64(c.topics.image.Index()) },
 		MaxSize: int(c.setting("group.share.max.size")),
-		Retry:   time.Duration(c.setting("group.share.initialize.retry.interval.ms")) * time.Millisecond,
+		Retry:   clock.Millis(c.setting("group.share.initialize.retry.interval.ms")),
 		Config: func(name string) shares.Config {
 			return shares.Config{
 				SessionTimeout:     c.groupMillis(name, "share.session.timeout.ms"),
@@ -39,7 +39,7 @@ func (c *Core) shareGroupOptions() shares.Options {
 // groupMillis is a time that is set for a group.
 func (c *Core) groupMillis(group, name string) time.Duration {
 	n, _ := strconv.ParseInt(c.configs.Group(c.topics.image, group, name), 10, 64) // validated
-	return time.Duration(n) * time.Millisecond
+	return clock.Millis(n)
 }
 
 // shareAsk is a step at the group itself.

@@ -2,10 +2,10 @@ package engine
 
 import (
 	"cmp"
-	"time"
 
 	"millrace/engine/admin"
 	"millrace/engine/conn"
+	"millrace/internal/clock"
 	"millrace/netio"
 	"millrace/protocol"
 	"millrace/raftmeta/configdef"
@@ -19,7 +19,7 @@ func (c *Core) newConns() *conn.Set {
 		Pool: c.pool, Stats: &c.stats, Ops: &c.ops, Rules: &rules,
 		RequestMax: int64(c.cfg.RequestMaxBytes), IdleMillis: c.cfg.IdleMillis,
 		StallMillis: c.cfg.StallMillis, MemoryBytes: c.cfg.MemoryBytes, Sockets: c.cfg.Sockets,
-		LoginTimeout: time.Duration(c.cfg.LoginMillis) * time.Millisecond,
+		LoginTimeout: clock.Millis(c.cfg.LoginMillis),
 		Yield:        func(n int) bool { return c.shard != nil && c.shard.Yield(n) },
 		Short:        c.memoryShort,
 		Align:        c.align,

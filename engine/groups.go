@@ -6,6 +6,7 @@ import (
 	"millrace/engine/admin"
 	"millrace/engine/group"
 	shares "millrace/engine/group/share"
+	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/raftmeta"
 )
@@ -41,8 +42,8 @@ func newGroupRules(c *Core) *group.Coordinator {
 		InitialDelay:      time.Duration(gc.InitialRebalanceDelayMs) * time.Millisecond,
 		MaxSize:           int(gc.MaxSize),
 		OffsetMetadataMax: int(gc.OffsetMetadataMaxBytes),
-		OffsetsRetention:  time.Duration(gc.OffsetsRetentionMinutes) * time.Minute,
-		RetentionCheck:    time.Duration(gc.OffsetsRetentionCheckMs) * time.Millisecond,
+		OffsetsRetention:  clock.Millis(int64(gc.OffsetsRetentionMinutes) * 60_000),
+		RetentionCheck:    clock.Millis(gc.OffsetsRetentionCheckMs),
 		BatchMax:          func() int { return c.batchMax(c.topics.byName[admin.OffsetsTopic]) },
 		Memory:            int(memory) / max(c.cfg.Journals, 1), // cores that have groups
 		Seed:              c.cfg.Seed + uint64(c.id),

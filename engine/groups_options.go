@@ -7,6 +7,7 @@ import (
 
 	"millrace/engine/group"
 	"millrace/engine/group/consumer"
+	"millrace/internal/clock"
 	"millrace/raftmeta"
 )
 
@@ -25,7 +26,7 @@ func contains(list, word string) bool { return strings.Contains(","+list+",", ",
 
 // consumerGroups are the options of consumer groups.
 func (c *Core) consumerGroups() group.ConsumerOptions {
-	millis := func(name string) time.Duration { return time.Duration(c.setting(name)) * time.Millisecond }
+	millis := func(name string) time.Duration { return clock.Millis(c.setting(name)) }
 	bounded := func(what string) group.Bounded {
 		return group.Bounded{
 			Default: millis("group.consumer." + what),
@@ -73,7 +74,7 @@ func (c *Core) consumerConfig(name string) (set group.GroupConfig) {
 		g := &c.groups
 		if g.intervalOf != c.topics.image { // every heartbeat asks
 			g.intervalOf = c.topics.image
-			g.interval = time.Duration(c.configs.Int64(c.topics.image, "group."+interval)) * time.Millisecond
+			g.interval = clock.Millis(c.configs.Int64(c.topics.image, "group."+interval))
 		}
 		set.AssignmentInterval = &g.interval
 	}
@@ -84,7 +85,7 @@ func (c *Core) consumerConfig(name string) (set group.GroupConfig) {
 func millisOf(own *raftmeta.Configs, name string) *time.Duration {
 	if s, ok := own.Get(name); ok {
 		if n, err := strconv.ParseInt(s, 10, 64); err == nil {
-			d := time.Duration(n) * time.Millisecond
+			d := clock.Millis(n)
 			return &d
 		}
 	}

@@ -58,13 +58,18 @@ type end struct {
 
 // newRig has as many journals as cores, or as is said.
 func newRig(t testing.TB, cores int, journals ...int) *rig {
+	return newRigWith(t, cores, func(cfg *Config) { cfg.Journals = append(journals, cores)[0] })
+}
+
+func newRigWith(t testing.TB, cores int, change func(*Config)) *rig {
 	r := &rig{t: t, fs: vfs.NewMem(1), ends: make(map[int32]*end), nextFd: 1000}
 	r.now = clock.Now{Mono: 1_000_000, Wall: 1_700_000_000_000}
 	cfg := Defaults()
-	cfg.Journals = append(journals, cores)[0]
+	cfg.Journals = cores
 	cfg.Cores, cfg.FS, cfg.DataDir, cfg.Log = cores, r.fs, "/data", slog.New(slog.DiscardHandler)
 	cfg.MemoryBytes, cfg.CacheBytes = int64(cores)*256<<20, int64(cores)*32<<20
 	cfg.JournalFile, cfg.JournalMaxBytes, cfg.Seed = 8<<20, int64(cores)*32<<20, 7
+	change(&cfg)
 	r.quorum = raftmeta.NewLocal(raftmeta.Empty(), nil)
 	r.quorum.Propose(raftmeta.RegisterBroker{ID: cfg.NodeID, Endpoints: []raftmeta.Endpoint{
 		{Listener: "PLAINTEXT", Host: "broker", Port: 9092},

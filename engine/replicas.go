@@ -5,6 +5,7 @@ import (
 
 	"millrace/engine/peer"
 	"millrace/engine/replica"
+	"millrace/internal/clock"
 	"millrace/internal/mutant"
 	"millrace/protocol"
 	"millrace/raftmeta"
@@ -31,7 +32,7 @@ func (c *Core) initReplicas() {
 	c.replicas = replica.New(replica.Options{
 		Self: c.member.self, Core: int32(c.id), Shard: c.shard, Pool: c.pool, Links: c.peers, Log: c.log,
 		Patience: replication.Patience{
-			Lag: time.Duration(c.setting("replica.lag.time.max.ms")) * time.Millisecond, Absent: session * 2 / 3},
+			Lag: clock.Millis(c.setting("replica.lag.time.max.ms")), Absent: session * 2 / 3},
 	}, services{c})
 }
 

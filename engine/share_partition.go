@@ -66,7 +66,7 @@ func (c *Core) shareSetOf(group string) shareSet {
 	}
 	return shareSet{
 		Limits: share.Limits{
-			Lock:       time.Duration(number("share.record.lock.duration.ms")) * time.Millisecond,
+			Lock:       clock.Millis(number("share.record.lock.duration.ms")),
 			Deliveries: int16(number("share.delivery.count.limit")),
 			Records:    int(number("share.partition.max.record.locks")),
 			Renew:      c.configs.Group(img, group, "share.renew.acknowledge.enable") == "true",
@@ -169,7 +169,7 @@ func (s *sharePart) start(c *Core, known int64, then func(c *Core, start int64))
 	case known >= 0:
 		then(c, known)
 	case by:
-		local{c, s.part}.Find(c.now.Wall-ago.Milliseconds(), func(r segment.Result) {
+		local{c, s.part}.Find(max(c.now.Wall-ago.Milliseconds(), 0), func(r segment.Result) {
 			if r.Code != protocol.None { // to begin at the end would skip records for good
 				s.loaded(c, r.Code)
 				return

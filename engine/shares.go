@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/admin"
@@ -10,6 +8,7 @@ import (
 	"millrace/engine/share"
 	"millrace/engine/share/state"
 	"millrace/internal/admin/status"
+	"millrace/internal/clock"
 	"millrace/internal/heap"
 	"millrace/protocol"
 )
@@ -63,7 +62,7 @@ func (s *shareTable) install(c *Core) {
 }
 
 func (c *Core) shareTidyLater() {
-	each := time.Duration(c.setting("share.coordinator.state.topic.prune.interval.ms")) * time.Millisecond
+	each := clock.Millis(c.setting("share.coordinator.state.topic.prune.interval.ms"))
 	c.timers.after(c.now.Mono.Add(each), (*Core).tidyShares)
 }
 

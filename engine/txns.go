@@ -34,7 +34,7 @@ func (t *txnCoordinator) init(c *Core) {
 const txnMemoryPart = 16
 
 func newTxnRules(c *Core) *txn.Coordinator {
-	millis := func(name string) time.Duration { return time.Duration(c.setting(name)) * time.Millisecond }
+	millis := func(name string) time.Duration { return clock.Millis(c.setting(name)) }
 	return txn.New(txn.Options{
 		MaxTimeout:      millis("transaction.max.timeout.ms"),
 		Expiration:      millis("transactional.id.expiration.ms"),

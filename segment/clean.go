@@ -180,7 +180,7 @@ func (c *cleaners) take(core, most int) bool {
 }
 
 func (c *cleaner) backoff() time.Duration {
-	return time.Duration(max(c.cfg.BackoffMillis, 100)) * time.Millisecond
+	return clock.Millis(max(c.cfg.BackoffMillis, 100))
 }
 
 // every is how long a walk over all logs may wait.

@@ -75,7 +75,9 @@ func (d *dirtyLog) abort(pid int64) {
 // cleanUntil has the cleaner work, in single steps.
 func (d *dirtyLog) cleanUntil(done func() bool) {
 	d.t.Helper()
-	d.shard.Configure(d.log, cleanConfig(d.log.cfg.SegmentBytes))
+	if !d.log.cfg.Compact {
+		d.shard.Configure(d.log, cleanConfig(d.log.cfg.SegmentBytes))
+	}
 	for range 10_000 {
 		if d.turn(); done() {
 			return

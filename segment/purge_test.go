@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"math"
 	"testing"
 	"time"
 
@@ -63,6 +64,18 @@ func TestPurge(t *testing.T) {
 		expect("emptied", end, false)
 		d.reopen()
 		expect("emptied, after a start", end, end > 0)
+	}
+	d.stop()
+}
+
+func TestTombstonesForEver(t *testing.T) {
+	d, cfg := newEmptyLog(t, 4000), cleanConfig(4000)
+	cfg.DeleteRetentionMillis = math.MaxInt64
+	d.shard.Configure(d.log, cfg)
+	d.tombstone("a")
+	d.round()
+	if d.round(); d.first(0) != 0 {
+		t.Error("it is gone")
 	}
 	d.stop()
 }

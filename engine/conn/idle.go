@@ -85,7 +85,7 @@ func (s *Set) checkConn(cn *Conn, span clock.Instant, short bool) (busy bool) {
 		}
 	}
 	age := s.now - cn.lastUsed
-	if s.core.IdleMillis > 0 && age >= clock.Instant(s.core.IdleMillis)*1_000_000 && (cn.Idle() || out.untaken()) {
+	if s.core.IdleMillis > 0 && int64(age)/1_000_000 >= s.core.IdleMillis && (cn.Idle() || out.untaken()) {
 		s.HangUp(cn)
 		return busy
 	}

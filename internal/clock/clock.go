@@ -26,6 +26,15 @@ func (i Instant) Add(d time.Duration) Instant {
 	return i + Instant(d)
 }
 
+// Longest stands for any longer time. Sums of it and an instant, or a timestamp, do not overflow.
+const Longest = 100 * 365 * 24 * time.Hour
+
+// Millis is so many milliseconds, within ±Longest: operators write the greatest number for "for ever".
+func Millis(n int64) time.Duration {
+	const most = int64(Longest / time.Millisecond)
+	return time.Duration(min(max(n, -most), most)) * time.Millisecond
+}
+
 // Sub returns i - j.
 func (i Instant) Sub(j Instant) time.Duration { return time.Duration(i - j) }
 

@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"millrace/internal/clock"
 )
 
 // ResetBy reads a value of share.auto.offset.reset that says how long ago a group begins to read:
@@ -24,7 +26,7 @@ func ResetBy(v string) (ago time.Duration, ok bool) {
 			if err != nil {
 				return 0, false
 			}
-			ago += time.Duration(n * float64(unit))
+			ago = time.Duration(min(float64(ago)+n*float64(unit), float64(clock.Longest)))
 			from = i + 1
 		}
 	}

@@ -1,6 +1,9 @@
 package compact
 
-import "millrace/protocol/batch"
+import (
+	"millrace/internal/clock"
+	"millrace/protocol/batch"
+)
 
 // Last is what is known of an active producer's last data batch.
 type Last struct {
@@ -130,7 +133,7 @@ func (f *Filter) records(v batch.View, discard, emptyTxn bool) (batch.View, erro
 	case all && !fresh:
 		return v, nil
 	case fresh:
-		horizon = max(f.Now+f.DeleteRetention, 0)
+		horizon = max(f.Now+min(f.DeleteRetention, clock.Longest.Milliseconds()), 0)
 	case !set:
 		horizon = batch.NoHorizon
 	}
