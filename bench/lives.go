@@ -70,6 +70,7 @@ func (b *brokers) partitionLoads() []*record.Load {
 		b.followed("all-cores", "1 000 messages/s over 64 partitions, one consumer"),
 		b.followed("fleet", "5 messages/s over 2 000 partitions, 40 consumers of all without sessions"), b.mixed(),
 		b.followed("min-bytes", "4 000 messages/s over 128 partitions, four consumers that wait for 256 KiB"),
+		b.followed("full-answers", "20 MB/s in one partition, a consumer that waits for all the 1 MiB that it may get"),
 		b.followed("share-sparse", "200 messages/s over 200 partitions, a share group of one"),
 		b.followed("share-members", "1 000 messages/s in one partition, a share group of 100"),
 		b.followed("share-busy", "50 000 messages/s over 4 partitions, a share group of 8"),

@@ -231,7 +231,7 @@ func (t *fetchTask) enough(c *Core) bool {
 			return true // there is more, and it would be read again; or it is to be read elsewhere
 		}
 		waits, failed = true, failed || r.code != protocol.None
-		bytes += r.bytes
+		bytes += r.counts()
 	}
 	if waits && bytes >= t.minBytes {
 		return true

@@ -81,7 +81,7 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 	r := &s.reads[i]
 	r.code, r.bytes, r.high, r.lso, r.start, r.nearest = protocol.None, 0, -1, -1, -1, -1
 	r.from, r.to, r.cold, r.atEnd, r.aborted = len(s.extents), len(s.extents), false, false, [2]int{}
-	r.deferred = deferredRead{}
+	r.deferred, r.there = deferredRead{}, 0
 	part := c.toRead(s, r)
 	if part == nil {
 		return
@@ -120,6 +120,7 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 			b.watch(s, i, part)
 			b.blockPins(part)
 		case s.watchAll:
+			r.there = min(part.Log.Between(r.offset, limit), r.max)
 			b.watch(s, i, part)
 		}
 	case segment.Cold:
@@ -194,7 +195,7 @@ func (c *Core) deliverFetched(s *readSub) {
 	s.bytes, s.scarce, s.atEnd = 0, c.reads.pinned >= c.pinScarce(), s.home != c.id
 	for i := range s.reads {
 		r := &s.reads[i]
-		s.bytes, s.atEnd = s.bytes+r.bytes, s.atEnd && r.atEnd && r.watch != nil && !r.grown
+		s.bytes, s.atEnd = s.bytes+r.counts(), s.atEnd && r.atEnd && r.watch != nil && !r.grown
 	}
 	c.deliver(s.home, message{kind: msgReadDone, read: s})
 }

@@ -106,10 +106,15 @@ type partitionRead struct {
 	atEnd    bool   // see partition.endsAt
 	grown    bool   // while it was watched
 	bytes    int
+	there    int // bytes that the partition has within max, in whole batches or not; only with watchAll
 	deferred deferredRead
 	watch    *partition // parked here
 	slot     int        // index in its watchers
 }
+
+// counts is what a read adds to its plan's minimum. Whole batches alone would never reach one that is near the limits,
+// however many there are. Kafka's DelayedFetch counts so, too.
+func (r *partitionRead) counts() int { return max(r.bytes, r.there) }
 
 // watcher is a parked read on a partition.
 type watcher struct {

@@ -3,6 +3,8 @@ package engine
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"millrace/internal/clock"
 	"millrace/protocol"
 )
@@ -98,6 +100,28 @@ func TestMinimumOfBytesIsCounted(t *testing.T) {
 		}
 		if r.says(r.answer(f.fd, req)); len(seen) > batches/parts/4 {
 			t.Errorf("%d cores: read %d times", cores, len(seen))
+		}
+	}
+}
+
+// No answer of whole batches has a minimum that is also a limit. It is reached when the log has that much.
+func TestMinimumOfBytesAtALimit(t *testing.T) {
+	for i := range 4 {
+		r, one, req := newRig(t, 2), records(1, "x"), fetchRequest("t", 0, 0, 60_000)
+		r.create("t", 1)
+		req.MinBytes = int32(len(one) * 5 / 2)
+		*[]*int32{&req.MaxBytes, &req.Topics[0].Partitions[0].PartitionMaxBytes}[i/2] = req.MinBytes
+		fd, producer := r.connect(i%2), r.connect(0)
+		r.write(fd, formatter.AppendRequest(nil, req, 42))
+		for n := 1; n <= 3; n++ {
+			r.says(r.ask(producer, produceRequest("t", 0, one)))
+			if answered := len(r.ends[fd].got) > 0; answered != (n == 3) {
+				t.Fatalf("case %d, after %d batches: answered %v", i, n, answered)
+			}
+		}
+		r.says(r.answer(fd, req))
+		if got := len(r.ask(fd, req).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches); got != 2*len(one) {
+			t.Errorf("case %d: %d bytes of a backlog", i, got)
 		}
 	}
 }

@@ -317,6 +317,12 @@ func (t *tail) read(from int64, b []byte) {
 	}
 }
 
+// Between is how many bytes lie between an offset that Locate has found in memory and a limit at or below Durable.
+func (l *Log) Between(from, limit int64) int {
+	at, _ := l.tail.find(from)
+	return int(l.absOf(limit) - at)
+}
+
 // absOf is where an offset at or below Durable lies in the tail; of one below the tail, where
 // that begins.
 func (l *Log) absOf(offset int64) int64 {

@@ -72,6 +72,8 @@ loads:
   # Consumers that wait for large answers.
   - {name: min-bytes, mode: e2e, topic: waited, create: true, partitions: 128, connections: 4, rate: 4000, groups: 4,
      fetch-min-bytes: 256KiB, warmup: 5s, duration: 10s}
+  - {name: full-answers, mode: e2e, topic: filled, create: true, partitions: 1, size: 1KiB, batch: 15, linger: 5ms,
+     rate: 20000, fetch-min-bytes: 1MiB, warmup: 5s, duration: 10s}
   # Share groups: one member at many quiet partitions, many members at one partition, a busy queue, large messages.
   - {name: share-sparse, mode: e2e, client: franz, assign: share, topic: share-sparse, create: true, partitions: 200,
      rate: 200, warmup: 5s, duration: 10s}
