@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"slices"
+
 	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/segment/beside"
@@ -57,11 +59,30 @@ func (rd *reader) indexLoaded(g *seg, res beside.Loaded) {
 		rd.loaded(g, &res)
 	}
 	delete(rd.tables.late, g)
+	if res.TimesErr != nil {
+		rd.failSearches(g, res.TimesErr)
+	}
 	code := protocol.None
 	if res.Err != nil && !vfs.NoSpace(res.Err) {
 		code = protocol.KafkaStorageError
 	}
 	rd.wake(g, nil, code)
+}
+
+// failSearches ends those that wait for a segment's tables.
+func (rd *reader) failSearches(g *seg, err error) {
+	x := rd.segs[g]
+	if x == nil {
+		return
+	}
+	rd.complain("index cannot be read", "file", g.path(partdir.Times), "err", err)
+	x.waiting = slices.DeleteFunc(x.waiting, func(r *reading) bool {
+		fails := r.find != nil && r.buf == nil
+		if fails {
+			rd.answer(r, protocol.KafkaStorageError)
+		}
+		return fails
+	})
 }
 
 // filed takes pieces of which only .sums knows from now on. Tables without them would leave their batches unchecked.

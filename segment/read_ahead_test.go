@@ -1,10 +1,12 @@
 package segment
 
 import (
+	"syscall"
 	"testing"
 	"time"
 
 	"millrace/internal/vfs"
+	"millrace/protocol"
 	"millrace/protocol/batch"
 	"millrace/segment/checksum"
 	"millrace/segment/partdir"
@@ -195,4 +197,16 @@ func TestSearchesShareALoad(t *testing.T) {
 		}
 		h.stop()
 	}
+}
+
+// A bad sector in .timeindex fails no consumer who waits for the same load.
+func TestUnreadableTimes(t *testing.T) {
+	h := newHistory(t)
+	h.files.FS = vfs.Faulty(h.fs, &vfs.Rule{Calls: vfs.CallRead, Name: partdir.Times, Err: syscall.EIO})
+	search := h.shard.FindTime(h.log, h.began+100)
+	h.fetch(200, 1)
+	if res := h.await(h.shard, search); res.Code != protocol.KafkaStorageError {
+		t.Errorf("%+v", res)
+	}
+	h.stop()
 }

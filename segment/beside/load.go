@@ -55,9 +55,10 @@ func (f *Files) whole(finished bool) bool {
 // Loaded is what a job has read.
 type Loaded struct {
 	Tables
-	Broken []*manifest.CorruptError // what was built anew, and where the log ended that
-	Err    error
-	mended *Files // they were written anew
+	Broken   []*manifest.CorruptError // what was built anew, and where the log ended that
+	Err      error
+	TimesErr error  // concerns only searches
+	mended   *Files // they were written anew
 }
 
 // Mended takes over what Load wrote anew. False: it wrote nothing.
@@ -90,7 +91,7 @@ func (r *Reader) Load(owners *partdir.Owners, files vfs.FS, p Purpose) (l Loaded
 		}
 	}
 	if l.Err == nil && p == ForSearch {
-		if l.times, rule, l.Err = r.loadTimes(files, offsets, l.sums); rule != "" {
+		if l.times, rule, l.TimesErr = r.loadTimes(files, offsets, l.sums); rule != "" {
 			l.broken(&r.place, partdir.Times, 0, rule)
 		}
 	}
@@ -151,8 +152,8 @@ func (r *Reader) stream(files vfs.FS, ending string, size int64, sum uint32, tak
 		switch _, err := in.ReadAt(chunk, at); {
 		case errors.Is(err, io.EOF):
 			return "length", nil
-		case err != nil: // the log has it all, and readers who wait for the same load do not need it
-			return err.Error(), nil
+		case err != nil:
+			return "", fmt.Errorf("segment: %w", err)
 		case !take(chunk):
 			return "order", nil
 		}

@@ -1,10 +1,8 @@
 package beside
 
 import (
-	"syscall"
 	"testing"
 
-	"millrace/internal/vfs"
 	"millrace/protocol/batch"
 	"millrace/segment/checksum"
 	"millrace/segment/partdir"
@@ -57,18 +55,6 @@ func TestLookupsLeaveTheIndex(t *testing.T) {
 	for p, want := range map[Purpose]int{ForConsumer: 1, ForLookup: 0, ForSearch: 0} {
 		if l := r.loadFor(p); len(l.Broken) != want {
 			t.Errorf("purpose %d: %v", p, l.Broken)
-		}
-	}
-}
-
-// A bad sector in an index fails nobody who waits for the tables.
-func TestUnreadableIndex(t *testing.T) {
-	for ending, p := range map[string]Purpose{partdir.Times: ForSearch, partdir.Index: ForConsumer} {
-		r := newDense(t)
-		read := r.f.Reader(r.place.Dir, r.log)
-		l := read.Load(&r.owners, vfs.Faulty(r.disk, &vfs.Rule{Calls: vfs.CallRead, Name: ending, Err: syscall.EIO}), p)
-		if l.Err != nil || len(l.Broken) != 1 || l.sums.Len() == 0 || p == ForSearch && l.times == nil {
-			t.Errorf("%s: %v, %v", ending, l.Err, l.Broken)
 		}
 	}
 }
