@@ -203,7 +203,7 @@ func (c *Coordinator) newCommit(req *kmsg.OffsetCommitRequest,
 		to.metadata = strings.Clone(*p.Metadata)
 	}
 	if req.RetentionTimeMillis >= 0 {
-		to.deadline = c.now.Wall + req.RetentionTimeMillis
+		to.deadline = c.now.Wall + clock.Millis(req.RetentionTimeMillis).Milliseconds()
 	}
 	return to
 }
