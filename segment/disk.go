@@ -39,7 +39,9 @@ func (op *opening) finishLogs() error {
 			if fault := op.dir.Faults[l.dirName()]; fault != nil && err == nil {
 				err = fault
 			}
-			if err != nil && manifest.Damaged(err) && !errors.Is(err, errNoJournal) {
+			// To set a log aside keeps what its files lack, but only the journal still has what was skipped.
+			skipped := slices.ContainsFunc(l.segs, func(g *seg) bool { return g.skipped })
+			if err != nil && manifest.Damaged(err) && !errors.Is(err, errNoJournal) && !skipped {
 				bad[i], err = err, nil
 			}
 			return err
@@ -55,6 +57,10 @@ func (op *opening) finishLogs() error {
 				op.rep.Logs++
 			}
 			for _, g := range l.segs {
+				if g.starved {
+					g.starved = false
+					s.flushTo(l, l.goalAbs)
+				}
 				if !op.dir.Clean && g.onDisk && !g.finished() {
 					g.side.Crashed()
 				}
@@ -89,7 +95,7 @@ func (op *opening) finishLog(l *Log) error {
 	s := l.host.(*Shard)
 	swapped := slices.ContainsFunc(l.segs, func(g *seg) bool { return g.gen != 0 }) // perhaps set aside in the midst
 	if s.verify.on && !swapped || op.neverWritten(l) {
-		s.dropSegments(l)
+		op.dropSegments(l)
 		return nil
 	}
 	files := op.o.FS
@@ -112,10 +118,10 @@ func (op *opening) finishLog(l *Log) error {
 			return fmt.Errorf("%w%w", errNoJournal, manifest.Corrupt(op.o.journalDir(), 0, "missing"))
 		}
 	}
-	s.dropSegments(l) // what a replayed start left behind, sealed by a later entry
+	op.dropSegments(l) // what a replayed start left behind, sealed by a later entry
 	if g := l.active(); g != nil && g.onDisk && g.end <= m.Start && !have[partdir.FileName(g.base, partdir.Log)] {
 		g.phase = phaseSealed // it was, by its age, when it was removed; no entry says so
-		s.dropSegments(l)
+		op.dropSegments(l)
 	}
 	wanted := make(map[string]bool, len(partdir.Endings)*len(l.segs))
 	for _, g := range l.segs {
@@ -133,6 +139,13 @@ func (op *opening) finishLog(l *Log) error {
 		}
 	}
 	return op.clearStale(l, names, wanted)
+}
+
+// dropSegments is the shard's, whose memory and lists take one caller at a time.
+func (op *opening) dropSegments(l *Log) {
+	op.mu.Lock()
+	defer op.mu.Unlock()
+	l.host.(*Shard).dropSegments(l)
 }
 
 // errNoJournal is about all logs, and not about the one whose files tell.

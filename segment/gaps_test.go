@@ -2,10 +2,8 @@ package segment
 
 import (
 	"testing"
-	"time"
 
 	"millrace/protocol/batch"
-	"millrace/segment/partdir"
 )
 
 // skip appends billions of offsets without records.
@@ -56,51 +54,4 @@ func TestGapOfBillions(t *testing.T) {
 		check("cut within the gap")
 		d.stop()
 	}
-}
-
-// The active segment outlasts the deletion of all its records, but not its time.
-func TestDeletedSegmentGoesWhenSealed(t *testing.T) {
-	d := newEmptyLog(t, 4000)
-	d.record(0, "a", 100)
-	d.shard.SetStart(d.log, 1)
-	d.settle()
-	d.reopen()
-	file := d.log.segs[0].path(partdir.Log)
-	const month = 30 * 24 * time.Hour
-	d.now.Mono, d.now.Wall = d.now.Mono.Add(month), d.now.Wall+month.Milliseconds()
-	d.settle()
-	d.checkpoint()
-	if _, err := d.fs.Stat(file); err == nil || len(d.log.segs) > 0 {
-		t.Error("it stays")
-	}
-	d.record(0, "b", 100)
-	if d.reopen(); d.first(1) != 1 {
-		t.Error("the log does not go on")
-	}
-	d.stop()
-}
-
-// The journal has records of a segment whose file was deleted, and more behind them than memory holds.
-func TestReplayBehindADeletedSegment(t *testing.T) {
-	d := newEmptyLog(t, 1<<20)
-	d.record(0, "a", 30_000)
-	d.o.JournalFile, d.o.JournalMax = 4<<20, 128<<20
-	d.reopen()
-	d.checkpoint()
-	file := d.log.segs[0].path(partdir.Log)
-	for range 400 {
-		d.put(d.log, makeBatch(t, 1, 30_000, d.now.Wall, 1))
-	}
-	for _, err := d.fs.Stat(file); err == nil; _, err = d.fs.Stat(file) { // and no longer: a checkpoint would follow
-		d.shard.SetStart(d.log, d.log.marks.High-300)
-		d.turn()
-		d.perform(1)
-	}
-	d.crash(false)
-	d.budget = 8 << 20
-	d.open()
-	if d.reopen(); d.first(101) != 101 || d.first(300) != 300 {
-		t.Error("other records are read")
-	}
-	d.stop()
 }

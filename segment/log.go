@@ -139,6 +139,9 @@ func (l *Log) extend(g *seg, v batch.View, now int64) {
 	if g.size == 0 {
 		g.created, g.firstMax = now, v.MaxTimestamp()
 	}
+	if v.MaxTimestamp() < 0 {
+		g.touched = now
+	}
 	g.side.Append(v, g.size, l.cfg.IndexInterval)
 	g.size += size
 	g.end = next

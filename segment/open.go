@@ -99,14 +99,14 @@ type opening struct {
 	dir      *recovery.Directory
 	progress recovery.Progress
 
-	lateMu sync.Mutex
-	late   []string // files to be removed after the start
+	mu   sync.Mutex // of those who finish logs
+	late []string   // files to be removed after the start
 }
 
 // later leaves the removal of a large file for after the start.
 func (op *opening) later(path string) {
-	op.lateMu.Lock()
-	defer op.lateMu.Unlock()
+	op.mu.Lock()
+	defer op.mu.Unlock()
 	op.late = append(op.late, path)
 }
 

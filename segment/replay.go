@@ -208,7 +208,7 @@ func (r *replayer) makeRoom(n int) error {
 	s := r.s
 	for try := 0; !s.mem.roomFor(int64(n), true); try++ {
 		if try == 3 {
-			return fmt.Errorf("segment: recovery: %d bytes of memory are too few", s.pool.Budget())
+			return errors.Join(fmt.Errorf("segment: recovery: %d bytes of memory are too few", s.pool.Budget()), s.why)
 		}
 		for _, l := range s.list {
 			if l == nil {
@@ -236,6 +236,7 @@ func (r *replayer) makeRoom(n int) error {
 func (s *Shard) skipAbsent(l *Log) {
 	for _, c := range l.tail.live() {
 		if to := c.ready(); c.seg.absent && to > c.flushed {
+			c.seg.skipped = true
 			s.pieceDone(c, int32(len(s.fl.fly(c, to, false, true))), false)
 		}
 	}

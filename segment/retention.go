@@ -114,8 +114,8 @@ func (s *Shard) enforceRetention(l *Log) {
 		if g.end > l.marks.High || g.size == 0 && !g.sealed() {
 			break
 		}
-		old := l.cfg.RetentionMillis >= 0 && now-g.newest() > l.cfg.RetentionMillis
-		if l.cfg.RetentionMillis >= 0 && g.newest() > now+futureSlack {
+		old := l.cfg.RetentionMillis >= 0 && now-g.newest(now) > l.cfg.RetentionMillis
+		if l.cfg.RetentionMillis >= 0 && g.maxTime() > now+futureSlack {
 			s.warnFuture(l, g)
 		}
 		big := l.cfg.RetentionBytes >= 0 && left-g.size >= l.cfg.RetentionBytes
@@ -151,7 +151,7 @@ func (s *Shard) warnFuture(l *Log, g *seg) {
 	l.future = true
 	s.log.Warn("a record's timestamp lies in the future: its segment, and all behind it, are not "+
 		"deleted by time before that", "topic", l.Topic, "partition", l.TP.Partition, "segment", g.base,
-		"newest", time.UnixMilli(g.newest()).UTC().Format(time.RFC3339), "retention.ms", l.cfg.RetentionMillis)
+		"newest", time.UnixMilli(g.maxTime()).UTC().Format(time.RFC3339), "retention.ms", l.cfg.RetentionMillis)
 }
 
 // SetStart moves the log's start: DeleteRecords, or retention. Whole segments below

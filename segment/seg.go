@@ -71,6 +71,7 @@ func (g *seg) finished() bool { return g.phase == phaseFinished }
 // segTimes are by which a segment is rolled and kept, in ms.
 type segTimes struct {
 	created  int64 // wall clock of the first append
+	touched  int64 // no batch without a timestamp was appended later; 0: not known
 	firstMax int64 // max timestamp of its first batch: rolling by time counts from it
 }
 
@@ -81,6 +82,8 @@ type segFile struct {
 	written      int64  // bytes of batches that are in it
 	onDisk       bool   // it was made,
 	absent       bool   // and is not there any more (replay only)
+	skipped      bool   // see skipAbsent
+	starved      bool   // the disk has no room for it (replay only)
 	dirty        bool   // written since the last sync
 	preparing    bool   // a job opens or extends it
 	loading      bool   // a job reads what stands beside it
@@ -115,11 +118,20 @@ type logClean struct {
 
 // newest is the time retention counts from: that of the records, or of writing when
 // they have none.
-func (g *seg) newest() int64 {
+func (g *seg) newest(now int64) int64 {
 	if ts := g.maxTime(); ts >= 0 {
 		return ts
 	}
-	return g.created
+	if g.size == 0 {
+		return g.created
+	}
+	if g.touched == 0 { // no file tells: better late than early
+		g.touched = now
+		if next := g.log.after(g); next != nil && next.size > 0 {
+			g.touched = next.created
+		}
+	}
+	return g.touched
 }
 
 // maxTime is that of the records, −1: they have none.

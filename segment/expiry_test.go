@@ -1,0 +1,70 @@
+package segment
+
+import (
+	"testing"
+	"time"
+
+	"millrace/segment/partdir"
+)
+
+const day = 24 * time.Hour
+
+func (r *rig) elapse(d time.Duration) {
+	r.now.Mono, r.now.Wall = r.now.Mono.Add(d), r.now.Wall+d.Milliseconds()
+	r.settle()
+}
+
+// The active segment outlasts the deletion of all its records, but not its time.
+func TestDeletedSegmentGoesWhenSealed(t *testing.T) {
+	d := newEmptyLog(t, 4000)
+	d.record(0, "a", 100)
+	d.shard.SetStart(d.log, 1)
+	d.settle()
+	d.reopen()
+	file := d.log.segs[0].path(partdir.Log)
+	d.elapse(30 * day)
+	d.checkpoint()
+	if _, err := d.fs.Stat(file); err == nil || len(d.log.segs) > 0 {
+		t.Error("it stays")
+	}
+	d.record(0, "b", 100)
+	if d.reopen(); d.first(1) != 1 {
+		t.Error("the log does not go on")
+	}
+	d.stop()
+}
+
+// Records without timestamps are kept for a week from the last append to their segment.
+func TestRetentionWithoutTimestamps(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		d := newEmptyLog(t, 4000)
+		d.append(makeBatch(t, 1, 10, -1, 1))
+		d.elapse(6 * day)
+		if d.append(makeBatch(t, 1, 10, -1, 1)); restart {
+			d.reopen()
+			d.settle()
+		}
+		d.elapse(6 * day)
+		early := d.log.marks.Start
+		if d.elapse(2 * day); early != 0 || d.log.marks.Start != 2 {
+			t.Errorf("restart %v: it starts at %d, then at %d", restart, early, d.log.marks.Start)
+		}
+		d.stop()
+	}
+}
+
+// A start finishes logs side by side, and they give back memory of one core. This tells under the race detector.
+func TestStartAfterAllHasExpired(t *testing.T) {
+	r := newManyLogs(t, 128)
+	r.stop()
+	r.o.JournalMax = 64 << 20 // it asks for no checkpoint
+	r.open()
+	r.settle()
+	r.elapse(8 * day)
+	r.crash(false)
+	r.open()
+	if s := r.shards[0]; s.Stats().Segments > 0 || s.mem.exist > 0 {
+		t.Errorf("%d segments, %d chunks", s.Stats().Segments, s.mem.exist)
+	}
+	r.stop()
+}
