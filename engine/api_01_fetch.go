@@ -219,7 +219,7 @@ func (t *fetchTask) enough(c *Core) bool {
 	if t.throttled {
 		return false
 	}
-	bytes, waits, failed := 0, t.leavesOut(), false
+	bytes, counted, waits, failed := 0, 0, t.leavesOut(), false
 	for i := range t.items {
 		it := &t.items[i]
 		if it.read < 0 {
@@ -231,9 +231,9 @@ func (t *fetchTask) enough(c *Core) bool {
 			return true // there is more, and it would be read again; or it is to be read elsewhere
 		}
 		waits, failed = true, failed || r.code != protocol.None
-		bytes += r.counts()
+		bytes, counted = bytes+r.bytes, counted+r.counts()
 	}
-	if waits && bytes >= t.minBytes {
+	if waits && counted >= t.minBytes && (bytes > 0 || counted == 0) { // else memory is short
 		return true
 	}
 	if waits && !failed {

@@ -7,7 +7,7 @@ package engine
 // readRef names a read of a plan.
 type readRef struct{ core, read int32 }
 
-// deferredRead is one from the disk that waits for its part of the limit.
+// deferredRead is one that waits for its part of the limit.
 type deferredRead struct {
 	yields int // bytes, by estimate; 0: there is no such read, or it has got no part
 	most   int
@@ -25,6 +25,10 @@ func (p *readPlan) allot() (behind int) {
 		r := &s.reads[at.read]
 		if r.bytes == 0 && r.offset < r.lso {
 			behind++
+		}
+		if 2*total < p.maxBytes && 0 < r.bytes && r.bytes <= r.max && !p.fits(r, total) {
+			// A few bytes from another core would keep all of these out: less is read.
+			r.deferred, r.first = deferredRead{yields: p.maxBytes - total, most: r.max}, false
 		}
 		switch {
 		case r.deferred.yields == 0:
@@ -65,6 +69,7 @@ func (b *readTable) serveDeferred(c *Core, s *readSub) {
 	s.deferred = 0
 	for i := range s.reads {
 		if r := &s.reads[i]; r.deferred.yields > 0 {
+			r.unwatch()
 			b.readOne(c, s, i, r.deferred.most, r.first)
 		}
 	}

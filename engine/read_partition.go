@@ -95,10 +95,15 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 		b.watch(s, i, part) // written, not yet readable; or to be read elsewhere
 		return
 	}
+	if s.watchAll && m.Start <= r.offset && r.offset < limit {
+		r.count(limit, s.plan.minBytes)
+	}
 	if r.atEnd = part.endsAt(r.offset); most <= 0 && !first && m.Start <= r.offset && r.offset <= m.End {
 		if s.pinBlocked {
 			b.watch(s, i, part)
 			b.blockPins(part)
+		} else if s.watchAll {
+			b.watch(s, i, part)
 		}
 		return
 	}
@@ -120,7 +125,6 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 			b.watch(s, i, part)
 			b.blockPins(part)
 		case s.watchAll:
-			r.there = min(part.Log.Between(r.offset, limit), r.max)
 			b.watch(s, i, part)
 		}
 	case segment.Cold:

@@ -17,6 +17,7 @@ type readPlan struct {
 	order       []readRef    // in which their reads were named
 	width       int          // how many partitions its reader may name
 	asked       int          // bytes, by the limits of those
+	found       int          // bytes, by all cores before the limit was allotted
 	behind      int          // see allot
 	watches     *coreWatches // of its connection, or nil
 	state       planState
@@ -106,14 +107,21 @@ type partitionRead struct {
 	atEnd    bool   // see partition.endsAt
 	grown    bool   // while it was watched
 	bytes    int
-	there    int // bytes that the partition has within max, in whole batches or not; only with watchAll
+	there    int // see count; only with watchAll
 	deferred deferredRead
 	watch    *partition // parked here
 	slot     int        // index in its watchers
 }
 
-// counts is what a read adds to its plan's minimum. Whole batches alone would never reach one that is near the limits,
-// however many there are. Kafka's DelayedFetch counts so, too.
+// count notes what the partition adds to a minimum, as Kafka's DelayedFetch does: all that it has within max, since
+// whole batches would never reach a minimum that is near the limits. Who is far behind does not wait at all.
+func (r *partitionRead) count(limit int64, minimum int) {
+	bytes, near := r.part.Log.Between(r.offset, limit)
+	if r.there = min(bytes, r.max); !near {
+		r.there = minimum
+	}
+}
+
 func (r *partitionRead) counts() int { return max(r.bytes, r.there) }
 
 // watcher is a parked read on a partition.
@@ -150,7 +158,7 @@ func (p *readPlan) want(c *Core, own *owner, r partitionRead) (core, read int32)
 // gather has every part read.
 func (b *readTable) gather(c *Core, p *readPlan) {
 	p.state = planReading
-	p.again, p.deferred, p.behind = false, false, 0
+	p.again, p.deferred, p.behind, p.found = false, false, 0, 0
 	p.pending = 1 // this function's own, so that the answer waits for the last part
 	for i, s := range p.subs {
 		if s == nil || len(s.reads) == 0 || b.watches.standsIn(c, s) {
@@ -174,7 +182,10 @@ func (b *readTable) gather(c *Core, p *readPlan) {
 // gathered counts a part that has been read.
 func (b *readTable) gathered(c *Core, s *readSub) {
 	p := s.plan
-	p.deferred = p.deferred || s.deferred > 0
+	if s.defers {
+		p.found += s.bytes
+		p.deferred = p.deferred || s.deferred > 0 || p.found > p.maxBytes
+	}
 	b.watches.keep(c, s)
 	b.subDone(c, p)
 }

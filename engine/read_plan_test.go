@@ -2,11 +2,13 @@ package engine
 
 import (
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/internal/clock"
 	"millrace/protocol"
+	"millrace/raftmeta"
 )
 
 // tailReader waits for so many bytes of some partitions, from their begin on.
@@ -122,6 +124,42 @@ func TestMinimumOfBytesAtALimit(t *testing.T) {
 		r.says(r.answer(fd, req))
 		if got := len(r.ask(fd, req).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches); got != 2*len(one) {
 			t.Errorf("case %d: %d bytes of a backlog", i, got)
+		}
+	}
+}
+
+func TestNoMinimumInAnOlderSegment(t *testing.T) {
+	r, req := newRig(t, 1), fetchRequest("t", 0, 0, 60_000)
+	r.create("t", 1, raftmeta.Config{Name: "segment.ms", Value: "1000"})
+	fd := r.connect(0)
+	for range 2 {
+		r.elapse(2 * time.Second)
+		r.says(r.ask(fd, produceRequest("t", 0, records(1, "x"))))
+	}
+	req.MinBytes = 100_000
+	if r.write(fd, formatter.AppendRequest(nil, req, 42)); len(r.ends[fd].got) == 0 {
+		t.Error("it waits")
+	}
+}
+
+// A partition with a backlog fills what one with little leaves of an answer, on whichever cores they are.
+func TestBacklogFillsTheAnswer(t *testing.T) {
+	for i := range 6 {
+		r, one := newRig(t, 1+i/2), records(1, "x")
+		all := wanted{topic: "t", id: r.create("t", 2)}
+		f := &fetcher{rig: r, fd: r.connect(0), version: 12, epoch: -1}
+		for n := range int32(30) {
+			r.says(r.ask(f.fd, produceRequest("t", min(n, 1), one)))
+		}
+		req, got := f.request(all.with(0, 0, -1), all.with(1, 0, -1)), 0
+		req.MaxBytes, req.MinBytes = int32(10*len(one)), int32(i%2*10*len(one))
+		for _, topic := range r.ask(f.fd, req).(*kmsg.FetchResponse).Topics {
+			for _, p := range topic.Partitions {
+				got += len(p.RecordBatches) / len(one)
+			}
+		}
+		if got != 10 {
+			t.Errorf("case %d: %d batches", i, got)
 		}
 	}
 }

@@ -317,10 +317,14 @@ func (t *tail) read(from int64, b []byte) {
 	}
 }
 
-// Between is how many bytes lie between an offset that Locate has found in memory and a limit at or below Durable.
-func (l *Log) Between(from, limit int64) int {
-	at, _ := l.tail.find(from)
-	return int(l.absOf(limit) - at)
+// Between is how many bytes lie between an offset of the log and a greater one at or below Durable. Not near: the
+// first is not in memory, or in an older segment.
+func (l *Log) Between(from, limit int64) (bytes int, near bool) {
+	at, ok := l.tail.find(from)
+	if !ok || l.segmentOf(from).end < limit {
+		return 0, false
+	}
+	return int(l.absOf(limit) - at), true
 }
 
 // absOf is where an offset at or below Durable lies in the tail; of one below the tail, where
