@@ -50,6 +50,13 @@ func NewResolver(node protocol.NodeID, static map[string]string) *Resolver {
 	return r
 }
 
+// Clone is a resolver for another goroutine.
+func (r *Resolver) Clone() *Resolver {
+	other := *r
+	other.cached = nil
+	return &other
+}
+
 func (r *Resolver) view(m *raftmeta.Image) *view {
 	own := m.Configs(raftmeta.Resource{Type: raftmeta.ResourceBroker, Name: r.node})
 	all := m.Configs(raftmeta.Resource{Type: raftmeta.ResourceBroker})
