@@ -11,7 +11,7 @@ import (
 // DescribeConfigs tells what configs are in force, and why.
 func (k *Cluster) DescribeConfigs(rq *request.Request, req *kmsg.DescribeConfigsRequest) {
 	img, configs := k.core.Image(), k.Configs.Clone() // a helper may answer
-	size := len(req.Resources) * request.Many / 10 // each is some ten µs of work
+	size := len(req.Resources) * request.Many / 10    // each is some ten µs of work
 	rq.AnswerFrom(size, func() kmsg.Response {
 		resp := kmsg.NewPtrDescribeConfigsResponse()
 		for i := range req.Resources {
