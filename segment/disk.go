@@ -39,9 +39,10 @@ func (op *opening) finishLogs() error {
 			if fault := op.dir.Faults[l.dirName()]; fault != nil && err == nil {
 				err = fault
 			}
-			// To set a log aside keeps what its files lack, but only the journal still has what was skipped.
-			skipped := slices.ContainsFunc(l.segs, func(g *seg) bool { return g.skipped })
-			if err != nil && manifest.Damaged(err) && !errors.Is(err, errNoJournal) && !skipped {
+			if k := slices.IndexFunc(l.segs, func(g *seg) bool { return g.skipped }); k >= 0 {
+				return s.tooLittleMemory(l.segs[k].unwritable) // only the journal has those bytes: it must not be freed
+			}
+			if err != nil && manifest.Damaged(err) && !errors.Is(err, errNoJournal) {
 				bad[i], err = err, nil
 			}
 			return err
@@ -57,8 +58,8 @@ func (op *opening) finishLogs() error {
 				op.rep.Logs++
 			}
 			for _, g := range l.segs {
-				if g.starved {
-					g.starved = false
+				if g.unwritable != nil {
+					g.unwritable = nil
 					s.flushTo(l, l.goalAbs)
 				}
 				if !op.dir.Clean && g.onDisk && !g.finished() {

@@ -126,8 +126,7 @@ func (s *Shard) flush(out *Effects) {
 // due says whether a chunk has bytes to write now, below the log's goal, and up to where.
 func (l *Log) due(c *chunk) (to int, due bool) {
 	to = c.ready()
-	return to, l.fault == nil && c.abs < l.goalAbs && c.flying <= 0 && to > c.flushed && !c.seg.absent &&
-		!c.seg.starved
+	return to, l.fault == nil && c.abs < l.goalAbs && c.flying <= 0 && to > c.flushed && c.seg.unwritable == nil
 }
 
 // segWrite is one write to a segment's file, of chunks that follow each other.
@@ -238,10 +237,8 @@ func (s *Shard) prepared(g *seg, p preparedFile) {
 	if g.gone && g.fd.pins == 0 {
 		s.files.close(g)
 	}
-	if s.recovering && errors.Is(p.err, fs.ErrNotExist) {
-		g.absent = true // an entry that is yet to come says so, or finishLog refuses
-	} else if s.recovering && vfs.NoSpace(p.err) {
-		g.starved, s.why = true, p.err // it stays in memory, as it did before the stop
+	if s.recovering && (errors.Is(p.err, fs.ErrNotExist) || vfs.NoSpace(p.err)) {
+		g.unwritable, s.why = p.err, p.err // it stays in memory, if it can
 	} else if p.err != nil && !g.discarded() {
 		s.onLogError(g.log, "segment file "+g.path(partdir.Log), p.err)
 	}

@@ -130,7 +130,6 @@ func Open(o Options, cores int, k Known) ([]*Shard, Report, error) {
 		op.abandon()
 		return nil, op.report(), err
 	}
-	op.shards[0].shared.owners.Serve()
 	return op.shards, op.report(), nil
 }
 

@@ -207,15 +207,15 @@ func (r *replayer) through(g *seg, header batch.View, rest []byte) (rule string)
 func (r *replayer) makeRoom(n int) error {
 	s := r.s
 	for try := 0; !s.mem.roomFor(int64(n), true); try++ {
-		if try == 3 {
-			return errors.Join(fmt.Errorf("segment: recovery: %d bytes of memory are too few", s.pool.Budget()), s.why)
+		if try == 4 {
+			return s.tooLittleMemory(s.why)
 		}
 		for _, l := range s.list {
 			if l == nil {
 				continue
 			}
 			if try > 1 {
-				s.skipAbsent(l)
+				s.skipUnwritable(l, try > 2)
 			}
 			s.flushTo(l, l.tail.end)
 		}
@@ -231,12 +231,18 @@ func (r *replayer) makeRoom(n int) error {
 	return nil
 }
 
-// skipAbsent counts as written what belongs to segments whose files were deleted before the crash. It would keep all
-// later chunks of the log in memory, until the entry comes that tells of the deletion.
-func (s *Shard) skipAbsent(l *Log) {
+func (s *Shard) tooLittleMemory(why error) error {
+	return errors.Join(fmt.Errorf("segment: recovery: %d bytes of memory are too few", s.pool.Budget()), why)
+}
+
+// skipUnwritable counts as written what belongs to segments whose files are absent; at last also to sealed ones that
+// find no room. It would keep all later chunks of the log in memory, until the entry comes that tells of the segment's
+// deletion. If none comes, finishLogs refuses.
+func (s *Shard) skipUnwritable(l *Log, atLast bool) {
 	for _, c := range l.tail.live() {
-		if to := c.ready(); c.seg.absent && to > c.flushed {
-			c.seg.skipped = true
+		g, to := c.seg, c.ready()
+		if g.unwritable != nil && to > c.flushed && (!vfs.NoSpace(g.unwritable) || atLast && g.sealed()) {
+			g.skipped = true
 			s.pieceDone(c, int32(len(s.fl.fly(c, to, false, true))), false)
 		}
 	}

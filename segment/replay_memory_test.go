@@ -1,9 +1,11 @@
 package segment
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"millrace/internal/vfs"
 	"millrace/segment/partdir"
 )
 
@@ -42,13 +44,18 @@ func (d *dirtyLog) recovered(start int64) {
 	d.stop()
 }
 
-func TestReplayBehindADeletedSegment(t *testing.T) {
-	d, file := newLongJournal(t)
-	d.shard.SetStart(d.log, 100)
+// trim deletes records, and goes on until a file is gone.
+func (d *dirtyLog) trim(start int64, file string) {
+	d.shard.SetStart(d.log, start)
 	for _, err := d.fs.Stat(file); err == nil; _, err = d.fs.Stat(file) {
 		d.turn()
 		d.perform(1)
 	}
+}
+
+func TestReplayBehindADeletedSegment(t *testing.T) {
+	d, file := newLongJournal(t)
+	d.trim(100, file)
 	d.crash(false)
 	d.open()
 	d.recovered(100)
@@ -63,6 +70,45 @@ func TestReplayBehindAMisplacedSegment(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = d.fs.Rename("/data/elsewhere", file)
+	d.open()
+	d.recovered(0)
+}
+
+// The segment is there, and must get what the journal has.
+func TestLongReplayWithoutMetadata(t *testing.T) {
+	d, file := newLongJournal(t)
+	d.crash(false)
+	_ = d.fs.Remove(filepath.Join(filepath.Dir(file), partdir.Metadata))
+	b, _ := d.fs.ReadFile(file)
+	clear(b[floor(30_000):]) // no checkpoint has synced that
+	_ = d.fs.WriteFile(file, b)
+	d.open()
+	d.recovered(0)
+}
+
+// No checkpoint has the second segment, so the replay would make its file anew.
+func TestReplayBehindADeletedSegmentOnAFullDisk(t *testing.T) {
+	d, _ := newLongJournal(t)
+	d.trim(100, d.log.segs[1].path(partdir.Log))
+	d.crash(false)
+	d.fs.SetCapacity(d.fs.Used())
+	d.open()
+	d.fs.SetCapacity(0)
+	d.recovered(100)
+}
+
+// Neither memory nor the disk takes the records: they stay in the journal.
+func TestReplayWithNoRoomAtAll(t *testing.T) {
+	d, _ := newLongJournal(t)
+	d.crash(false)
+	for _, g := range d.log.segs[1:] {
+		_ = d.fs.Remove(g.path(partdir.Log))
+	}
+	d.fs.SetCapacity(d.fs.Used())
+	if err := d.openErr(); !vfs.NoSpace(err) {
+		t.Fatal(err)
+	}
+	d.fs.SetCapacity(0)
 	d.open()
 	d.recovered(0)
 }

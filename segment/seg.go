@@ -80,10 +80,9 @@ type segFile struct {
 	fd           filePin
 	alloc        int64  // its size
 	written      int64  // bytes of batches that are in it
-	onDisk       bool   // it was made,
-	absent       bool   // and is not there any more (replay only)
-	skipped      bool   // see skipAbsent
-	starved      bool   // the disk has no room for it (replay only)
+	unwritable   error  // in a replay: it is not there any more, or the disk has no room for it
+	skipped      bool   // see skipUnwritable
+	onDisk       bool   // it was made
 	dirty        bool   // written since the last sync
 	preparing    bool   // a job opens or extends it
 	loading      bool   // a job reads what stands beside it

@@ -88,13 +88,15 @@ func TestOwners(t *testing.T) {
 		if c.err != nil {
 			continue
 		}
-		// Its metadata may be lost: once recovery is over somebody knows whose it is.
-		err := files.Remove(filepath.Join(dir, Metadata))
+		// Its metadata may be lost: who relies on its files knows whose it is, unless the topic is deleted.
+		err := errors.Join(files.Remove(filepath.Join(dir, Metadata)), o.In(files, dir, me, false, nothing))
+		if id, _, _ := ReadID(files, dir); err != nil || id != me {
+			t.Errorf("%s: the metadata was not made anew: %v", c.what, err)
+		}
+		o.Drop(me)
+		err = files.Remove(filepath.Join(dir, Metadata))
 		if err != nil || !errors.Is(o.In(files, dir, me, false, nothing), fs.ErrNotExist) {
 			t.Errorf("%s: taken without its metadata: %v", c.what, err)
-		}
-		if o.Serve(); o.In(files, dir, me, false, nothing) != nil {
-			t.Errorf("%s: the metadata was not made anew", c.what)
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"syscall"
 
 	"millrace/internal/vfs"
@@ -16,16 +15,12 @@ import (
 // Owners decides whose a directory is, for all cores. It is ready as a zero value.
 type Owners struct {
 	// Held, by the directory's name, by jobs that rely on it or move it.
-	locks   [64]sync.Mutex
-	serving atomic.Bool // recovery is done
+	locks [64]sync.Mutex
 
 	mu      sync.Mutex
 	known   map[protocol.TopicID]bool // topics of which some core has, or had, a log
 	dropped map[protocol.TopicID]bool // and those of which one has dropped it
 }
-
-// Serve says that recovery is over: from now on what is damaged or in the way is put right.
-func (o *Owners) Serve() { o.serving.Store(true) }
 
 // lock is that of a partition's directory: others of the same lock only wait a little.
 func (o *Owners) lock(name string) *sync.Mutex {
@@ -106,7 +101,7 @@ func (o *Owners) In(files vfs.FS, dir string, id protocol.TopicID, create bool,
 		return f()
 	}
 	have, ok, err := ReadID(files, dir)
-	if errors.Is(err, syscall.EISDIR) && o.serving.Load() {
+	if errors.Is(err, syscall.EISDIR) {
 		err = clearWay(files, filepath.Join(dir, Metadata))
 	}
 	switch {
@@ -140,10 +135,10 @@ func (o *Owners) Open(files vfs.FS, dir string, id protocol.TopicID, base int64,
 }
 
 // mendMetadata writes a lost or damaged partition.metadata anew: whoever relies on the files
-// of a directory knows whose they are. While recovering nobody does.
+// of a directory knows whose they are. A replay does, too: recovery has set all others aside by then.
 func (o *Owners) mendMetadata(files vfs.FS, dir string, id protocol.TopicID) error {
 	name := filepath.Join(dir, Metadata)
-	if _, err := files.Stat(dir); err != nil || o.IsDropped(id) || !o.serving.Load() {
+	if _, err := files.Stat(dir); err != nil || o.IsDropped(id) {
 		return fmt.Errorf("%s: %w", name, fs.ErrNotExist)
 	}
 	if err := files.WriteFile(name, EncodeID(id)); err != nil {
