@@ -91,7 +91,7 @@ func (s *Shard) judge(l *Log, all bool) compact.State {
 			break
 		}
 		c.segs = append(c.segs, compact.Segment{
-			Base: g.base, End: g.end, Size: g.size, First: g.firstMax, MaxTime: g.maxTime()})
+			Base: g.base, End: g.end, Size: g.size, First: g.firstMax, MaxTime: g.newest(s.retention.wall)})
 	}
 	if len(c.segs) == 0 {
 		return compact.State{}

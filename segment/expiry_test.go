@@ -68,3 +68,19 @@ func TestStartAfterAllHasExpired(t *testing.T) {
 	}
 	r.stop()
 }
+
+// And they are not compacted before their time.
+func TestCompactionLagWithoutTimestamps(t *testing.T) {
+	d := newEmptyLog(t, 4000)
+	d.log.cfg.MinLagMillis = day.Milliseconds()
+	for range 3 {
+		d.append(makeBatch(t, 1, 3000, -1, 1))
+	}
+	if d.shard.judge(d.log, true).Due {
+		t.Error("it is due at once")
+	}
+	if d.elapse(2 * day); !d.shard.judge(d.log, true).Due {
+		t.Error("it is never due")
+	}
+	d.stop()
+}

@@ -38,7 +38,7 @@ type Segment struct {
 	Base, End int64
 	Size      int64
 	First     int64 // time of its first batch, −1: none
-	MaxTime   int64 // −1: none
+	MaxTime   int64 // of its records, or of its last append if they have none
 }
 
 // Policy is the part of a topic's configuration that decides when it is cleaned.
