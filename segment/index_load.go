@@ -69,7 +69,7 @@ func (rd *reader) indexLoaded(g *seg, res beside.Loaded) {
 	rd.wake(g, nil, code)
 }
 
-// failSearches ends those that wait for a segment's tables.
+// failSearches ends those that wait for a segment's times.
 func (rd *reader) failSearches(g *seg, err error) {
 	x := rd.segs[g]
 	if x == nil {
@@ -77,7 +77,7 @@ func (rd *reader) failSearches(g *seg, err error) {
 	}
 	rd.complain("index cannot be read", "file", g.path(partdir.Times), "err", err)
 	x.waiting = slices.DeleteFunc(x.waiting, func(r *reading) bool {
-		fails := r.find != nil && r.buf == nil
+		fails := r.find != nil && r.find.base != g.base && r.buf == nil
 		if fails {
 			rd.answer(r, protocol.KafkaStorageError)
 		}

@@ -166,15 +166,15 @@ func (r *Reader) stream(files vfs.FS, ending string, size int64, sum uint32, tak
 }
 
 // loadOffsets is .index if it is of use. Else it is only checked, to be mended for Kafka's tools; for that a lookup
-// waits no longer than a chunk takes.
+// waits no longer than a chunk takes, and nobody fails if it cannot be read.
 func (r *Reader) loadOffsets(files vfs.FS, p Purpose) (x index.Offsets, rule string, err error) {
 	if !r.sums || p == ForSearch && r.filed.offsets > sparseTimes*r.filed.times {
 		return r.readOffsets(files)
 	}
 	if size := r.filed.offsets * index.OffsetEntrySize; p == ForConsumer || size <= chunkBytes {
-		rule, err = r.stream(files, partdir.Index, size, r.filed.offsetSum, func([]byte) bool { return true })
+		rule, _ = r.stream(files, partdir.Index, size, r.filed.offsetSum, func([]byte) bool { return true })
 	}
-	return x, rule, err
+	return x, rule, nil
 }
 
 func (r *Reader) readOffsets(files vfs.FS) (x index.Offsets, rule string, err error) {
@@ -253,7 +253,7 @@ func (r *Reader) rebuild(owners *partdir.Owners, files vfs.FS, p Purpose, l *Loa
 	if p == ForSearch && l.times == nil {
 		b := r.timeBuilder(f.offsets, checksum.TableOf(r.log.ID, f.sums.Pieces()))
 		b.add(&f.times)
-		l.times = b.finish()
+		l.times, l.TimesErr = b.finish(), nil
 	}
 	if !r.whole || valid < r.log.Written {
 		if l.sums.Len() == 0 { // else those of the file reach further

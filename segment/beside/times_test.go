@@ -1,8 +1,10 @@
 package beside
 
 import (
+	"syscall"
 	"testing"
 
+	"millrace/internal/vfs"
 	"millrace/protocol/batch"
 	"millrace/segment/checksum"
 	"millrace/segment/partdir"
@@ -56,5 +58,14 @@ func TestLookupsLeaveTheIndex(t *testing.T) {
 		if l := r.loadFor(p); len(l.Broken) != want {
 			t.Errorf("purpose %d: %v", p, l.Broken)
 		}
+	}
+}
+
+// Consumers go by the sums: a bad sector in .index does not fail them, and is no cause to rebuild anything.
+func TestUnreadableIndex(t *testing.T) {
+	r := newDense(t)
+	read, bad := r.f.Reader(r.place.Dir, r.log), vfs.Rule{Calls: vfs.CallRead, Name: partdir.Index, Err: syscall.EIO}
+	if l := read.Load(&r.owners, vfs.Faulty(r.disk, &bad), ForConsumer); l.Err != nil || l.Broken != nil || l.sums.Len() == 0 {
+		t.Errorf("%v, %v", l.Err, l.Broken)
 	}
 }
