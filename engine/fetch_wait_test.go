@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -264,5 +265,26 @@ func TestFetchFromFailingDisk(t *testing.T) {
 				t.Fatalf("v%d, turn %d: code %d", version, turn, p.ErrorCode)
 			}
 		}
+	}
+}
+
+// What a failing partition was expected to bring does not keep another one's batch out of every answer.
+func TestFailingPartitionStarvesNoOther(t *testing.T) {
+	r, fd, _ := coldRig(t, 2)
+	parts := r.cores[0].topics.byName["t"].parts
+	if parts[0].core == parts[1].core {
+		t.Fatal("one core has both")
+	}
+	large := records(1, strings.Repeat("x", 900_000))
+	r.says(r.ask(fd, produceRequest("t", 1, large)))
+	r.unread = true
+	r.fs.SetPages(vfs.NoPages)
+	req := coldFetch(2, 0, 1<<20, 1<<20)
+	req.Topics[0].Partitions[0].PartitionMaxBytes, req.Topics[0].Partitions[1].FetchOffset = 400_000, 16
+	r.write(fd, formatter.AppendRequest(nil, req, 42))
+	r.failReads()
+	got := r.answer(fd, req).(*kmsg.FetchResponse).Topics[0].Partitions
+	if got[0].ErrorCode != int16(protocol.KafkaStorageError) || len(got[1].RecordBatches) != len(large) {
+		t.Errorf("code %d, and %d bytes of the other", got[0].ErrorCode, len(got[1].RecordBatches))
 	}
 }

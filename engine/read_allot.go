@@ -19,21 +19,21 @@ func (p *readPlan) oversubscribed() bool { return p.asked > p.maxBytes && len(p.
 // allot gives the deferred reads what those before them leave. behind counts them, and the partitions whose records
 // found no room: sessions and clients take all those in turn.
 func (p *readPlan) allot() (behind int) {
-	total := 0
+	total, sure := 0, 0 // with and without the estimates of reads that may yet fail
 	for _, at := range p.order {
 		s := p.subs[at.core]
 		r := &s.reads[at.read]
 		if r.bytes == 0 && r.offset < r.lso {
 			behind++
 		}
-		if 2*total < p.maxBytes && 0 < r.bytes && r.bytes <= r.max && !p.fits(r, total) {
+		if 2*total < p.maxBytes && 0 < r.bytes && r.bytes <= r.max && !p.fits(r, sure) {
 			// A few bytes from another core would keep all of these out: less is read.
 			r.deferred, r.first = deferredRead{yields: p.maxBytes - total, most: r.max}, false
 		}
 		switch {
 		case r.deferred.yields == 0:
 			if p.fits(r, total) {
-				total += r.bytes
+				total, sure = total+r.bytes, sure+r.bytes
 			}
 		case total > 0 && total >= p.maxBytes:
 			r.deferred.yields = 0
