@@ -68,7 +68,8 @@ func (g Log) Answer(w Want, candidate bool) Answer {
 	if w.LastEpoch < 0 || mutant.NeverDiverge { // it has no record to differ in
 		epoch, end = w.LastEpoch, g.End
 	}
-	if g.Compacted && w.Committed <= g.End { // a log that ends in a gap names an older epoch than that of its end
+	// A log that ends in a gap names an older epoch than that of its end. A candidate's does not end in one.
+	if g.Compacted && !candidate && w.Committed <= g.End {
 		end = max(end, w.Committed)
 	}
 	sure := w.Next <= w.Committed

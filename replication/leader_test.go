@@ -159,3 +159,10 @@ func TestOtherPasts(t *testing.T) {
 		}
 	}
 }
+
+// Gaps are no excuse for a leader that lacks what a candidate has committed.
+func TestConflictInACompactedLog(t *testing.T) {
+	if a := logOf("0.2222", 6).Answer(Want{5, 0, 5}, true); a.Verdict != Conflict {
+		t.Errorf("%+v", a)
+	}
+}
