@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -249,7 +250,7 @@ func (s *Set) store(r *Replica, m *records, payload []byte) bool {
 // way once: what its copy will lack is durable before the first record.
 func (s *Set) overtaken(r *Replica, p compact.Purge) bool {
 	if p.End <= r.Log.Purge().End && !p.Overtakes(r.Log.Marks().End, r.follow.copied) || mutant.PurgeUnseen {
-		r.follow.copied = p.Version
+		r.follow.copied = cmp.Or(p.Version, r.follow.copied) // none is told while it keeps up
 		return false
 	}
 	s.unfollow(r, false)
