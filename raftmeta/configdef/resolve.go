@@ -53,7 +53,10 @@ func NewResolver(node protocol.NodeID, static map[string]string) *Resolver {
 // Clone is a resolver for another goroutine.
 func (r *Resolver) Clone() *Resolver {
 	other := *r
-	other.cached = nil
+	if other.cached = nil; r.LogLevel != nil {
+		level := r.LogLevel()
+		other.LogLevel = func() string { return level }
+	}
 	return &other
 }
 
