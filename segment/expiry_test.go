@@ -69,7 +69,7 @@ func TestStartAfterAllHasExpired(t *testing.T) {
 	r.stop()
 }
 
-// And they are not compacted before their time.
+// Records without timestamps are not compacted before the lag has passed since their append.
 func TestCompactionLagWithoutTimestamps(t *testing.T) {
 	d := newEmptyLog(t, 4000)
 	d.log.cfg.MinLagMillis = day.Milliseconds()
