@@ -72,7 +72,8 @@ func (w *batchScan) seek(pos int64) bool {
 		}
 		w.rd.cache.Use(buf)
 	}
-	w.at, w.b, w.mem, w.buf = pos, b, mem, buf
+	// A window may go on behind the beginning of the tail, where nothing is checked.
+	w.at, w.b, w.mem, w.buf = pos, b[:min(int64(len(b)), w.tail-pos)], mem, buf
 	return true
 }
 
@@ -153,6 +154,10 @@ type batchAt struct {
 // the offset next (−1: any). False: missing, or against a rule.
 func (w *batchScan) look(pos, next int64) (h batchAt, ok bool) {
 	h.pos, h.unit, h.need = pos, pos, pos+batch.HeaderSize
+	if h.need > w.seg.size {
+		h.rule = "length"
+		return h, false
+	}
 	if h.missing = w.missing(pos, h.need); h.missing >= 0 {
 		return h, false
 	}

@@ -456,7 +456,7 @@ func (rd *reader) readOn(r *reading, p int64) outcome {
 func (rd *reader) damaged(r *reading, pos int64, rule string) outcome {
 	err := manifest.Corrupt(r.seg.path(partdir.Log), pos, rule)
 	rd.complain("segment is damaged", "err", err, "offset", r.from)
-	rd.forget(r.seg) // the disk may do better the next time
+	rd.readAnew(r.seg)
 	return rd.answer(r, protocol.CorruptMessage)
 }
 

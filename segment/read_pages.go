@@ -238,9 +238,14 @@ func (rd *reader) faulted(r *reading, how *outcome) {
 		panic(v)
 	}
 	rd.complain("reading a segment failed", "file", r.seg.path(partdir.Log), "address", fault.Addr())
-	rd.forget(r.seg) // with the window, where the next reader would fault again
-	rd.of(r.seg).direct = true
+	rd.readAnew(r.seg)
 	*how = rd.answer(r, protocol.KafkaStorageError)
+}
+
+// readAnew has the next reader of a segment ask the disk, which may do better. The page cache would have the same again.
+func (rd *reader) readAnew(g *seg) {
+	rd.forget(g)
+	rd.of(g).direct = true
 }
 
 // leavePages is told that a window is not used any more.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+	"time"
 
 	"millrace/protocol"
 	"millrace/segment/partdir"
@@ -58,4 +59,57 @@ func (c *coldLog) readAbout(g *seg) (refused int) {
 		s.rd.cache.Evict()
 	}
 	return refused
+}
+
+// A window into a finished segment may go on behind the beginning of the tail. What the disk has there is not needed,
+// and is never taken for the tail's bytes, which are not checked.
+func TestRotBehindTheBeginningOfTheTail(t *testing.T) {
+	for seed := range uint64(4) {
+		r := newRig(t, seed)
+		r.o.CacheBytes, r.o.PageWindow, r.o.JournalFile, r.o.JournalMax = 32<<20, 2<<20, 4<<20, 16<<20
+		cfg := DefaultConfig()
+		cfg.SegmentBytes = 1_500_000
+		r.topic(1, 1, cfg)
+		r.open()
+		c := &coldLog{rig: r, log: r.log(firstTP), times: map[int64]int64{}}
+		for i := range 400 {
+			c.append(makeBatch(t, 1, 5000, r.now.Wall, uint64(i)))
+		}
+		c.checkpoint()
+		c.checkpoint()
+		s, g := homeOf(c.log), c.log.segs[0]
+		for tail, _ := c.log.memoryOf(g); tail < 200_000 && s.mem.evictChunk(); tail, _ = c.log.memoryOf(g) {
+		}
+		tail, _ := c.log.memoryOf(g)
+		if !g.finished() || tail == 0 || tail > g.size-300_000 {
+			t.Fatalf("finished: %v; the tail begins at %d of %d", g.finished(), tail, g.size)
+		}
+		for at := tail + 6000; at < g.size; at += 20_000 {
+			c.flip(g.path(partdir.Log), at)
+		}
+		for pass := range 3 { // a first window is for who comes again
+			c.now.Mono = c.now.Mono.Add(time.Second) // nobody writes
+			s.rd.cache.Drop(&s.rd.of(g).cold)
+			if got := c.readAll(c.log, 0, g.end, 1<<20); !bytes.Equal(got, c.naive(0, g.end, 1<<30)) {
+				t.Fatalf("seed %d, pass %d: %d bytes that are not those written", seed, pass, len(got))
+			}
+		}
+		if s.rd.of(g).pages == nil {
+			t.Errorf("seed %d: the page cache was not used", seed)
+		}
+		c.settle()
+		c.stop()
+	}
+}
+
+// A position out of a damaged index that has no sum may leave no room for a header.
+func TestPositionTooCloseToTheEnd(t *testing.T) {
+	c := newColdLog(t, 14, 5000)
+	s, g := homeOf(c.log), c.log.segs[0]
+	*s.rd.hint(g, g.end-1) = hint{seg: g, offset: g.end - 1, pos: g.size - 10}
+	if res := c.await(s, s.Read(c.log, g.end-1, g.end, 5000, false)); res.Code != protocol.CorruptMessage {
+		t.Errorf("code %v", res.Code)
+	}
+	c.settle()
+	c.stop()
 }
