@@ -251,6 +251,9 @@ func (s *Shard) prepared(g *seg, p preparedFile) {
 // flushDone is the completion of a segment write.
 func (s *Shard) flushDone(w *segWrite, res int32) {
 	g := w.chunks[0].seg
+	if res < 0 && w.through && !again(res) && !g.fd.f.Direct() { // it has synced, and may tell of earlier writes (D4)
+		s.fail("segment write "+g.path(partdir.Log), syscall.Errno(-res))
+	}
 	for i, c := range w.chunks {
 		s.pieceDone(c, res, !w.through)
 		if res > 0 {

@@ -69,7 +69,7 @@ func (s *Shard) paceFlushes() {
 		f.piece, f.share = f.large, math.MaxInt
 	}
 
-	f.many = small && f.queue.Len() >= manyLogs
+	f.many = small && f.queue.Len() >= manyLogs && !s.recovering // a batch would not look what the file has (writeNow)
 	// Many batches at a time leave the disk no moment for commits: that is for when these would stop anyway.
 	switch {
 	case much && pressed || s.checkpointLags(far):

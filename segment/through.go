@@ -159,6 +159,6 @@ func (s *Shard) throughSynced(g *seg, to int64, res int32) {
 	case res >= 0:
 		l.journal.Stored = max(l.journal.Stored, to)
 	case !again(res):
-		s.onLogError(l, "segment sync "+g.path(partdir.Log), syscall.Errno(-res))
+		s.fail("segment sync "+g.path(partdir.Log), syscall.Errno(-res)) // whatever reason it gives (D4)
 	}
 }

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"bytes"
+	"errors"
 	"syscall"
 	"testing"
 
@@ -135,29 +136,81 @@ func TestWhatIsNotWrittenThrough(t *testing.T) {
 	}
 }
 
+// failThrough has large batches go through, behind others that were written without a sync, while one kind of operation
+// on their segment fails.
+func (r *throughRig) failThrough(kind IOKind, errno syscall.Errno) {
+	r.t.Helper()
+	r.warm()
+	r.put(5, 200_000)
+	r.settle()
+	fd, hit := r.log(firstTP).active().fd.f.Fd(), false
+	r.failIO = func(io IO) int32 {
+		if io.Fd != fd || io.Kind != kind {
+			return 0
+		}
+		hit = true
+		return -int32(errno)
+	}
+	r.put(8, throughSize)
+	for i := 0; !hit && i < 1000; i++ {
+		r.turn()
+		r.perform(len(r.waiting))
+	}
+	if !hit {
+		r.t.Errorf("no operation of kind %d", kind)
+	}
+}
+
 // A segment that cannot be written holds no acknowledgement up: the journal takes the batches after all.
 func TestWriteThroughFallsBack(t *testing.T) {
-	for _, kind := range []IOKind{IOWrite, IOSync} {
+	for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EPERM} {
+		r := newThroughRig(t, nil)
+		r.failThrough(IOWrite, errno)
+		r.acked()
+		r.failIO = nil
+		r.lose()
+		r.stop()
+	}
+}
+
+// A sync that fails may have lost what was written before, whatever reason it gives, and the next would not tell (D4).
+// So may a durable write through the page cache.
+func TestFailedSyncOfWriteThroughIsFinal(t *testing.T) {
+	for _, kind := range []IOKind{IOSync, IOWrite} {
 		for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EPERM} {
-			r := newThroughRig(t, nil)
-			r.warm()
-			r.put(5, 200_000) // written without a sync
-			r.settle()
-			fd, hit := r.log(firstTP).active().fd.f.Fd(), false
-			r.failIO = func(io IO) int32 {
-				if io.Fd != fd || io.Kind != kind {
-					return 0
-				}
-				hit = true
-				return -int32(errno)
+			r := newThroughRig(t, func(r *rig) { r.fs.SetDirect(kind == IOSync) })
+			if r.failThrough(kind, errno); !errors.Is(r.shards[0].err, errno) {
+				t.Errorf("kind %d, %v: the shard's error is %v", kind, errno, r.shards[0].err)
 			}
-			r.bursts(1)
-			if r.failIO = nil; !hit {
-				t.Errorf("no operation of kind %d", kind)
-			}
-			r.lose()
-			r.stop()
+			r.crash(true)
+			r.abandon()
 		}
+	}
+}
+
+// A checkpoint that tried again would give back the journal files that have the only copy.
+func TestFailedSyncOfCheckpointIsFinal(t *testing.T) {
+	for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.ENOMEM, syscall.EPERM} {
+		var faults *vfs.Faults
+		r := newThroughRig(t, func(r *rig) {
+			faults = vfs.Faulty(r.fs)
+			r.use = faults
+			r.fs.SetDirect(false)
+		})
+		r.put(5, 200_000)
+		r.settle()
+		faults.Add(&vfs.Rule{Calls: vfs.CallSync, Name: partdir.Log, Err: errno, Count: 1})
+		r.shards[0].checkpoint.first = true
+		for range 200 {
+			r.now.Mono = r.now.Mono.Add(retrySpace / 4)
+			r.turn()
+			r.perform(len(r.waiting))
+		}
+		if !errors.Is(r.shards[0].err, errno) {
+			t.Errorf("%v: the shard's error is %v", errno, r.shards[0].err)
+		}
+		r.lose()
+		r.stop()
 	}
 }
 
@@ -205,6 +258,33 @@ func TestStartDoesNotRewriteWhatWasWrittenThrough(t *testing.T) {
 	}
 	r.bursts(1)
 	writes := &vfs.Rule{Calls: vfs.CallWrite, Name: partdir.Log, Err: syscall.EIO}
+	faults := vfs.Faulty(r.fs, writes)
+	r.use, r.budget = faults, 24<<20
+	r.lose()
+	if r.rep.Replayed < r.budget || faults.Hits(writes) > 0 {
+		t.Errorf("%d bytes replayed, %d writes", r.rep.Replayed, faults.Hits(writes))
+	}
+	faults.Clear()
+	r.stop()
+}
+
+// Nor where it is one of many small logs, which go in batches at other times.
+func TestStartDoesNotRewriteSmallLogs(t *testing.T) {
+	const others = 200
+	r := newThroughRig(t, func(r *rig) {
+		r.o.JournalFile, r.o.JournalMax, r.budget = 64<<20, 192<<20, 256<<20
+		r.topic(2, others, DefaultConfig())
+	})
+	r.warm()
+	r.checkpoint()
+	r.put(1, 200_000)
+	for p := range int32(others) {
+		l := r.log(protocol.TopicPartition{Topic: topicID(2), Partition: p})
+		r.rig.put(l, makeBatch(t, 1, 200_000, r.now.Wall, uint64(p)))
+		r.settle()
+	}
+	r.bursts(1)
+	writes := &vfs.Rule{Calls: vfs.CallWrite, Name: r.log(firstTP).active().path(partdir.Log), Err: syscall.EIO}
 	faults := vfs.Faulty(r.fs, writes)
 	r.use, r.budget = faults, 24<<20
 	r.lose()

@@ -56,6 +56,9 @@ func (w *World) disorder(fs *vfs.Faults, at []place) *disorder {
 		Calls: p.calls, Name: p.name, Err: syscall.EIO, Skip: w.rng.IntN(p.skip + 1),
 		Count: []int{0, 1, 1, 3}[w.rng.IntN(4)], Short: w.rng.IntN(3) == 0,
 	}
+	if p.calls == vfs.CallSync && d.rule.Skip%2 == 0 {
+		d.rule.Err = syscall.ENOSPC // as of a thin pool: it looks as if it would pass
+	}
 	fs.Add(d.rule)
 	return d
 }

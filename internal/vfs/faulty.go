@@ -160,12 +160,20 @@ func (f *Faults) Stat(name string) (fs.FileInfo, error) {
 	return f.FS.Stat(name)
 }
 
-func (f *Faults) SyncDir(dir string) error {
-	return f.do(CallSyncDir, "sync directory", dir, func() error { return f.FS.SyncDir(dir) })
-}
+func (f *Faults) SyncDir(dir string) error { return f.sync(CallSyncDir, opSyncDir, dir, f.FS.SyncDir) }
 
-func (f *Faults) SyncFS(dir string) error {
-	return f.do(CallSyncFS, "syncfs", dir, func() error { return f.FS.SyncFS(dir) })
+func (f *Faults) SyncFS(dir string) error { return f.sync(CallSyncFS, opSyncFS, dir, f.FS.SyncFS) }
+
+// sync guards a call that opens a directory first: that is where its name can be at fault.
+func (f *Faults) sync(call Call, what, dir string, act func(dir string) error) error {
+	_, err := f.fault(call, dir)
+	switch {
+	case err == nil:
+		return act(dir)
+	case OfName(err):
+		what = "open"
+	}
+	return pathError(what, dir, err)
 }
 
 func (f *Faults) ReadFile(name string) ([]byte, error) {
@@ -300,7 +308,7 @@ func (g *faultyFile) Preallocate(off, n int64) error {
 func (g *faultyFile) Sync() error {
 	if _, err := g.f.fault(CallSync, g.Name()); err != nil {
 		g.f.lose(g.Fd())
-		return pathError("sync", g.Name(), err)
+		return pathError(opSync, g.Name(), err)
 	}
 	return g.File.Sync()
 }

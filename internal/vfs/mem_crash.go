@@ -120,12 +120,12 @@ func (m *Mem) crashTree(n *node) {
 func (m *Mem) SyncDir(dir string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := m.call("sync directory", dir); err != nil {
+	if err := m.call(opSyncDir, dir); err != nil {
 		return err
 	}
 	n := m.find(dir)
 	if n == nil {
-		return pathError("sync directory", dir, syscall.ENOENT)
+		return pathError(opSyncDir, dir, syscall.ENOENT)
 	}
 	if m.lying {
 		return nil
@@ -144,12 +144,12 @@ func (m *Mem) SyncDir(dir string) error {
 func (m *Mem) SyncFS(dir string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := m.call("syncfs", dir); err != nil {
+	if err := m.call(opSyncFS, dir); err != nil {
 		return err
 	}
 	n := m.find(dir)
 	if n == nil {
-		return pathError("syncfs", dir, syscall.ENOENT)
+		return pathError(opSyncFS, dir, syscall.ENOENT)
 	}
 	if m.lying {
 		return nil

@@ -120,7 +120,7 @@ func (f *memFile) Preallocate(off, n int64) error {
 }
 
 func (f *memFile) Sync() error {
-	err := f.enter("sync")
+	err := f.enter(opSync)
 	defer f.m.mu.Unlock()
 	if err == nil && !f.m.lying {
 		f.n.sync()

@@ -108,11 +108,11 @@ func (osFS) Stat(name string) (fs.FileInfo, error) { return os.Stat(name) }
 
 // SyncDir makes creates, removes and renames in dir durable.
 func (osFS) SyncDir(dir string) error {
-	return withDir(dir, "sync directory", unix.Fsync)
+	return withDir(dir, opSyncDir, unix.Fsync)
 }
 
 // SyncFS makes everything on dir's file system durable.
-func (osFS) SyncFS(dir string) error { return withDir(dir, "syncfs", unix.Syncfs) }
+func (osFS) SyncFS(dir string) error { return withDir(dir, opSyncFS, unix.Syncfs) }
 
 func withDir(dir, what string, f func(fd int) error) error {
 	fd, err := openFd(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC)

@@ -124,7 +124,7 @@ func (f *osFile) writeZeros(end int64) error {
 // Sync is fdatasync: the bytes and the size. It is never retried.
 func (f *osFile) Sync() error {
 	transfers.Add(1)
-	return pathError("sync", f.name, unix.Fdatasync(f.fd))
+	return pathError(opSync, f.name, unix.Fdatasync(f.fd))
 }
 
 // WriteOut implements File (sync_file_range).

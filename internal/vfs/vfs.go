@@ -17,8 +17,18 @@ var ErrLocked = errors.New("vfs: locked by another process")
 var passing = []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM}
 
 // NoSpace says whether an error is one of them: nothing is broken.
-func NoSpace(err error) bool {
-	return slices.ContainsFunc(passing, func(p error) bool { return errors.Is(err, p) })
+func NoSpace(err error) bool { return isOneOf(err, passing) }
+
+// The operations that make something durable, as errors name them.
+const opSync, opSyncDir, opSyncFS = "sync", "sync directory", "syncfs"
+
+// isOneOf is false for an error of a sync, whatever reason it gives: what was written before may be lost, and the next
+// sync would not tell (docs/ASSUMPTIONS.md, D4).
+func isOneOf(err error, kinds []error) bool {
+	if e, ok := errors.AsType[*fs.PathError](err); ok && (e.Op == opSync || e.Op == opSyncDir || e.Op == opSyncFS) {
+		return false
+	}
+	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }
 
 // OfNames are errors that say something of one name, and nothing of the medium.
@@ -29,9 +39,7 @@ var OfNames = []error{
 }
 
 // OfName says whether an error is one of them.
-func OfName(err error) bool {
-	return slices.ContainsFunc(OfNames, func(e error) bool { return errors.Is(err, e) })
-}
+func OfName(err error) bool { return isOneOf(err, OfNames) }
 
 // Passes says whether an error of a file operation may go away while the process runs: there
 // is no space, or somebody has to mend a name or a right. All others are the medium's.
