@@ -95,3 +95,18 @@ func TestShortageEndsWithItsWaiters(t *testing.T) {
 		t.Fatalf("closed: %v", w.notes)
 	}
 }
+
+// While memory is short a buffer is asked to be smaller than it is. That takes nothing out of the books.
+func TestLargeBufferThatNeedNotGrow(t *testing.T) {
+	w := newWorld(t, 256<<20)
+	k := w.connect(1)
+	k.in = request(protocol.Produce, 1, "", 2<<20)
+	w.run()
+	cn := w.s.slots[0]
+	if cn.in.buf == nil || len(cn.in.buf.Mem) <= arena.MaxSize {
+		t.Fatal("it has kept no large buffer")
+	}
+	if held := w.s.large.held; !w.s.growInput(cn, arena.MinSize) || w.s.large.held != held {
+		t.Errorf("%d bytes are booked for %d", w.s.large.held, held)
+	}
+}

@@ -190,7 +190,7 @@ func (s *Set) growInput(cn *Conn, n int) bool {
 	if b.Mark != markLarge || len(b.Mem) <= arena.MaxSize {
 		return false
 	}
-	more := int64(arena.SizeFor(n) - len(b.Mem))
+	more := int64(max(arena.SizeFor(n)-len(b.Mem), 0))
 	if !s.large.grants(s, cn, more) {
 		return false
 	}

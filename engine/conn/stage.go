@@ -136,9 +136,12 @@ func (s *Set) later(cn *Conn, pause clock.Instant, fn func()) {
 
 // closeTLS comes before the shutdown. Nobody waits for close_notify: it goes out if the socket has room for it.
 func (s *Set) closeTLS(cn *Conn) {
-	if cn.handshake != nil {
+	switch {
+	case cn.handshake != nil:
 		s.abandon(cn)
-	} else if wire := cn.tls.Last(); wire != nil {
-		s.sendWire(cn, wire)
+	case !cn.out.sending: // one at a time: the end of either would pass for that of both (I4)
+		if wire := cn.tls.Last(); wire != nil {
+			s.sendWire(cn, wire)
+		}
 	}
 }

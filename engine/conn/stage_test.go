@@ -276,3 +276,28 @@ func TestPagesAreSealedWhenResident(t *testing.T) {
 		t.Fatalf("%d other bytes than %d; %q", len(k.plain.out), len(want), w.notes)
 	}
 }
+
+// close_notify does not go beside the bringing in of pages: the end of either would pass for that of both (I4).
+func TestHangUpWhilePagesAreBroughtIn(t *testing.T) {
+	w := newSecureWorld(t, 1<<30)
+	k := w.dial("User:a")
+	w.echo = false
+	k.Seal(request(protocol.Fetch, 7, "", 10))
+	w.settle(1 << 30)
+	pages, to := make([]byte, 1<<20), w.asked[0].to
+	cn := w.s.Find(to)
+	w.s.RespondPieces(cn, to, nil, Pieces{Vec: []netio.Vec{Piece(pages)}, Size: len(pages), Windows: 1})
+	if w.settle(1 << 30); k.populate == nil {
+		t.Fatal("nothing is brought in")
+	}
+	w.s.HangUp(cn)
+	if w.settle(1 << 30); cn.phase != phaseClosing {
+		t.Fatal("the connection is gone while the kernel has its pages")
+	}
+	op := k.populate
+	k.populate = nil
+	w.s.Sent(&netio.Completion{Tag: op.Tag})
+	if w.settle(1 << 30); cn.phase == phaseClosing {
+		t.Fatal("it stays")
+	}
+}
