@@ -34,30 +34,30 @@ func closeFd(fd int32) int32 {
 	return result(unix.Syscall(unix.SYS_CLOSE, uintptr(fd), 0, 0))
 }
 
-// cancel ends the op with this tag. It is rare, so it may look at every slot.
-func (e *epoll) cancel(target Tag) int32 {
-	for i := range e.slots.all {
-		p := &e.slots.all[i]
-		if !p.used || p.tag != target || target == tagSilent {
-			continue
+// cancel ends the op on a descriptor that has this tag. Thousands of connections may go quiet together: only for a file
+// does it look at every slot.
+func (e *epoll) cancel(fd int32, target Tag) int32 {
+	st := e.known(fd)
+	if st == nil || target == tagSilent {
+		return -int32(unix.ENOENT)
+	}
+	for _, l := range [...]*list{&st.in, &st.out} {
+		for i := l.head; i != none; i = e.slots.all[i].next {
+			if e.slots.all[i].tag == target {
+				e.slots.remove(l, i)
+				e.end(i, unix.ECANCELED)
+				return 0
+			}
 		}
-		slot, st := int32(i), &e.fds[p.fd]
-		switch p.kind {
-		case OpRead, OpWrite, OpSync:
-			if !e.files.withdraw(slot) {
+	}
+	for i := 0; st.fileOps > 0 && i < len(e.slots.all); i++ {
+		if p := &e.slots.all[i]; p.used && p.tag == target {
+			if !e.files.withdraw(int32(i)) {
 				return -int32(unix.EALREADY)
 			}
-			e.fileEnded(slot, -int32(unix.ECANCELED))
+			e.fileEnded(int32(i), -int32(unix.ECANCELED))
 			return 0
-		case OpClose:
-			return -int32(unix.EALREADY)
-		case OpSend:
-			e.slots.remove(&st.out, slot)
-		default:
-			e.slots.remove(&st.in, slot)
 		}
-		e.end(slot, unix.ECANCELED)
-		return 0
 	}
 	return -int32(unix.ENOENT)
 }

@@ -42,7 +42,7 @@ func (e *epoll) start(op *Op) {
 		e.calls++
 		e.finish(op.Tag, shutdown(op))
 	case OpCancel:
-		e.finish(op.Tag, e.cancel(op.Target))
+		e.finish(op.Tag, e.cancel(op.Fd, op.Target))
 	case OpWake:
 		e.wakePeer(op)
 	default:

@@ -44,7 +44,7 @@ func TestAccept(t *testing.T) {
 		}
 		cancel := h.tag()
 		h.wait(accept)
-		h.submit(Op{Kind: OpCancel, Target: accept, Tag: cancel})
+		h.submit(Op{Kind: OpCancel, Fd: *lfd, Target: accept, Tag: cancel})
 		h.want(cancel, 0)
 		h.want(accept, -int32(unix.ECANCELED))
 
@@ -118,30 +118,30 @@ func TestCancel(t *testing.T) {
 			op.Tag = h.tag()
 			h.submit(op)
 			h.nothing(op.Tag)
-			if c := h.do(Op{Kind: OpCancel, Target: op.Tag}); c.Res != 0 {
+			if c := h.do(Op{Kind: OpCancel, Fd: op.Fd, Target: op.Tag}); c.Res != 0 {
 				t.Fatalf("%s: cancel: %v", name, errName(c.Res))
 			}
 			h.want(op.Tag, -int32(unix.ECANCELED))
-			if c := h.do(Op{Kind: OpCancel, Target: op.Tag}); c.Res != -int32(unix.ENOENT) {
+			if c := h.do(Op{Kind: OpCancel, Fd: op.Fd, Target: op.Tag}); c.Res != -int32(unix.ENOENT) {
 				t.Fatalf("%s: cancel of nothing: %v", name, errName(c.Res))
 			}
 		}
 		// In one submission with its target.
 		recv, cancel := h.tag(), h.tag()
 		h.submit(Op{Kind: OpRecv, Fd: *b, Mem: m[:10], Tag: recv},
-			Op{Kind: OpCancel, Target: recv, Tag: cancel})
+			Op{Kind: OpCancel, Fd: *b, Target: recv, Tag: cancel})
 		h.want(cancel, 0)
 		h.want(recv, -int32(unix.ECANCELED))
 		// What a partial op has moved is told.
 		h.submit(Op{Kind: OpRecv, Flags: WaitAll, Fd: *b, Mem: m[:10], Tag: recv})
 		h.do(Op{Kind: OpSend, Fd: *a, Mem: m[:4]})
 		h.nothing(recv)
-		h.do(Op{Kind: OpCancel, Target: recv})
+		h.do(Op{Kind: OpCancel, Fd: *b, Target: recv})
 		h.want(recv, 4)
 		send := h.tag()
 		h.submit(Op{Kind: OpSend, Flags: WaitAll, Fd: *a, Mem: m, Tag: send})
 		h.nothing(send)
-		h.do(Op{Kind: OpCancel, Target: send})
+		h.do(Op{Kind: OpCancel, Fd: *a, Target: send})
 		c := h.wait(send)
 		if c.Res <= 0 || int(c.Res) >= len(m) {
 			t.Fatalf("cancelled send: %d", c.Res)
@@ -152,7 +152,7 @@ func TestCancel(t *testing.T) {
 		}
 		// Silent cancel.
 		h.submit(Op{Kind: OpPoll, Fd: *b, Tag: recv})
-		h.submit(Op{Kind: OpCancel, Target: recv})
+		h.submit(Op{Kind: OpCancel, Fd: *b, Target: recv})
 		h.want(recv, -int32(unix.ECANCELED))
 		if len(h.got[0]) != 0 {
 			t.Fatal("a silent op was heard of")

@@ -226,7 +226,7 @@ func TestNoAllocation(t *testing.T) {
 				Op{Kind: OpSync, Fd: *fd, Tag: 6},
 				Op{Kind: OpNop, Tag: 7},
 				Op{Kind: OpPoll, Fd: *a, Tag: 8},
-				Op{Kind: OpCancel, Target: 8, Tag: 9})
+				Op{Kind: OpCancel, Fd: *a, Target: 8, Tag: 9})
 			left := len(ops)
 			if h.ring.Submit(ops) != len(ops) {
 				t.Fatal("not taken")
