@@ -11,6 +11,7 @@ import (
 
 	"millrace/internal/parallel"
 	"millrace/internal/vfs"
+	"millrace/protocol"
 	"millrace/segment/manifest"
 	"millrace/segment/partdir"
 	"millrace/segment/removal"
@@ -76,7 +77,15 @@ func (op *opening) finishLogs() error {
 	}
 	sort.Strings(op.late)
 	op.shards[0].rm.Add(op.late...)
+	op.shards[0].shared.manifest.InCheckpoints(op.home, firstCheckpoint)
 	return nil
+}
+
+// home is the core of a log, and whether it is set aside there.
+func (op *opening) home(tp protocol.TopicPartition) (core int, aside bool) {
+	core = op.dir.CoreOf(tp)
+	l := op.shards[core].logs[tp]
+	return core, l != nil && l.fault != nil
 }
 
 // manyFiles says that, after a clean stop, there are too many files to look at each before

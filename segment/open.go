@@ -230,7 +230,6 @@ func (op *opening) makeShards() error {
 	sh, d := op.shards[0].shared, op.dir
 	sh.cleaners.gen.Store(d.LastSwap)
 	sh.manifest = manifest.NewStore(op.o.FS, op.o.Dir, op.o.Directory, op.cores, d.State, sh.owners.IsDropped)
-	sh.manifest.InCheckpoints(d.CoreOf, firstCheckpoint)
 	now := op.o.Now()
 	epoch := op.dir.OpenEpoch()
 	for i, s := range op.shards {

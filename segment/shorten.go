@@ -122,15 +122,16 @@ func (x *shortening) cutSegment(k int, to int64) (*seg, error) {
 	if err != nil {
 		return nil, err
 	}
-	end := to // also when compaction left nothing right below
-	g.size = 0
+	end, behind := to, false // also when compaction left nothing right below
+	g.size, g.end = 0, g.base
 	err = x.walk(k, again.From, func(v batch.View, pos int64) error {
 		stays := v.NextOffset() <= to
 		if !stays {
 			end = min(end, v.BaseOffset())
 		}
+		// No CRC covers an offset: the first that goes is believed if it follows the last that stays, or by its sum.
 		switch {
-		case !stays && !again.Old.Amid(pos):
+		case !stays && !again.Old.Amid(pos) && (behind || v.BaseOffset() == g.end):
 			return errThere
 		case !again.Old.Batch(v, pos):
 			return errSum
@@ -138,6 +139,7 @@ func (x *shortening) cutSegment(k int, to int64) (*seg, error) {
 			again.Append(v, pos, x.log.cfg.IndexInterval)
 			g.size, g.end = pos+int64(len(v)), v.NextOffset()
 		}
+		behind = !stays
 		return nil
 	})
 	g.end = end

@@ -145,7 +145,13 @@ func (c *Copy) segment(l *segment.LogInfo, from, to string, base int64, last boo
 	if base < l.End {
 		return g, fmt.Errorf("kafkadir: %s: the segment before it ends at %d", name, l.End)
 	}
-	valid, err := walk.Log(f, name, base, info.Size(), b.batch)
+	valid, err := walk.Log(f, name, base, info.Size(), func(v batch.View, pos int64) error {
+		if v.LastOffset()-base > math.MaxInt32 { // no index could name it
+			return &segment.CorruptError{File: name, Pos: pos, Rule: "offset"}
+		}
+		b.batch(v, pos)
+		return nil
+	})
 	if err == nil && valid < info.Size() {
 		err = &segment.CorruptError{File: name, Pos: valid, Rule: "length"}
 	}
@@ -173,7 +179,7 @@ func (c *Copy) segment(l *segment.LogInfo, from, to string, base int64, last boo
 	return g, c.files(b, &g, f, to, from)
 }
 
-func (b *building) batch(v batch.View, pos int64) error {
+func (b *building) batch(v batch.View, pos int64) {
 	b.side.Append(v, pos, b.c.interval)
 	b.next = v.NextOffset()
 	b.c.Batches++
@@ -190,7 +196,6 @@ func (b *building) batch(v batch.View, pos int64) error {
 	case v.ProducerID() >= 0 && v.BaseSequence() >= 0:
 		b.l.Producers.Note(producer.Of(v), b.c.Now)
 	}
-	return nil
 }
 
 // oldFormat names the message format of what begins at pos, when it is one before v2.

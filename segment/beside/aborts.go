@@ -79,7 +79,8 @@ var errAbortsLost = errors.New("segment: the log that they could be found in is 
 func (r *Reader) Aborts(files vfs.FS) (x Aborts, rule string, err error) {
 	if x.list, rule, err = r.readAborts(files); rule != "" {
 		damaged := false
-		if x.list, damaged, err = r.findAborts(files); damaged && int64(x.list.Entries()) < r.filed.aborts {
+		x.list, damaged, err = r.findAborts(files)
+		if damaged && int64(x.list.Entries()) < r.filed.aborts || errors.As(err, new(*manifest.CorruptError)) {
 			return Aborts{}, rule, errAbortsLost
 		}
 	}
@@ -109,11 +110,14 @@ type survey struct {
 	found []index.Abort   // First −1: with no batch here
 	early []int           // of found: those that may have begun before this segment
 
-	damaged bool // the log is: what lies before that counts
+	next    int64 // offset behind the last batch
+	valid   int64 // and its end
+	damaged bool  // the log is: what lies before that counts
 }
 
 func (s *survey) batch(v batch.View) {
 	pid := v.ProducerID()
+	s.next = v.NextOffset()
 	if !v.IsControl() {
 		if _, is := s.open[pid]; v.IsTransactional() && !is {
 			s.open[pid] = v.BaseOffset()
@@ -134,7 +138,9 @@ func (s *survey) batch(v batch.View) {
 	s.ended[pid] = true
 }
 
-func (r *Reader) survey(files vfs.FS, base int64) (s survey, err error) {
+// survey reads the segment of a base. One that is not the reader's own ends at the offset end, or below it if that was
+// compacted.
+func (r *Reader) survey(files vfs.FS, base, end int64) (s survey, err error) {
 	s = survey{open: map[int64]int64{}, ended: map[int64]bool{}}
 	name := partdir.File(r.place.Dir, base, partdir.Log)
 	f, err := files.Open(name, vfs.ReadOnly, false)
@@ -150,20 +156,24 @@ func (r *Reader) survey(files vfs.FS, base int64) (s survey, err error) {
 	if base == r.log.Base && size >= r.log.Written {
 		in.Border, in.Part = r.log.Written, r.log.Rest
 	}
-	valid, err := walk.Log(&in, name, base, in.Size(), func(v batch.View, _ int64) error {
+	s.valid, err = walk.Log(&in, name, base, in.Size(), func(v batch.View, _ int64) error {
 		s.batch(v)
 		return nil
 	})
-	s.damaged = size < r.log.Written || in.Size() == r.log.Size && valid < r.log.Size
+	s.damaged = size < r.log.Written || in.Size() == r.log.Size && s.valid < r.log.Size
 	if errors.As(err, new(*manifest.CorruptError)) {
 		s.damaged, err = true, nil
+	}
+	if base != r.log.Base {
+		s.damaged = s.valid < size && s.next != end // its file may not be cut to size yet
 	}
 	return s, err
 }
 
-// findAborts makes .txnindex anew, as far as the logs tell. damaged: its own ends early.
+// findAborts makes .txnindex anew, as far as the logs tell. damaged: its own ends early. If an earlier one does, in
+// which a transaction may have begun, that is a manifest.CorruptError.
 func (r *Reader) findAborts(files vfs.FS) (x index.Aborts, damaged bool, err error) {
-	s, err := r.survey(files, r.log.Base)
+	s, err := r.survey(files, r.log.Base, r.log.End)
 	if err != nil {
 		return x, false, err
 	}
@@ -175,12 +185,15 @@ func (r *Reader) findAborts(files vfs.FS) (x index.Aborts, damaged bool, err err
 	if err != nil {
 		return x, false, fmt.Errorf("segment: list %s: %w", r.place.Dir, err)
 	}
-	for i := len(names) - 1; i >= 0 && len(early) > 0; i-- { // List has them in order
+	for i, end := len(names)-1, r.log.Base; i >= 0 && len(early) > 0; i-- { // List has them in order
 		base, is := partdir.BaseOf(names[i])
 		if !is || !strings.HasSuffix(names[i], partdir.Log) || base >= r.log.Base {
 			continue
 		}
-		before, err := r.survey(files, base)
+		before, err := r.survey(files, base, end)
+		if end = base; err == nil && before.damaged {
+			err = manifest.Corrupt(partdir.File(r.place.Dir, base, partdir.Log), before.valid, "batch")
+		}
 		if err != nil {
 			return x, false, err
 		}

@@ -12,7 +12,7 @@ import (
 // Cut is a truncation. What the files have of batches that go is forgotten; the few batches between
 // the last entry that stays and the new end are to be appended again, from From on.
 type Cut struct {
-	From  int64             // position of a batch
+	From  int64             // position of a batch that begins a piece
 	Old   checksum.Verifier // of the sums as they were
 	files *Files
 	entry int64 // where the batch of the last entry begins, −1: there is none
@@ -52,7 +52,9 @@ func (f *Files) Cut(disk vfs.FS, dir string, log Log, to int64, pending []byte, 
 		f.aborts.TruncateTo(to)
 	}
 	f.longer = onDisk
-	c.From = min(max(c.entry, 0), f.sums.Running().Begin)
+	// What is left of the last block goes to memory, where nobody checks it.
+	last := f.sums.Running().Begin
+	c.From = c.Old.Begin(min(max(c.entry, 0), last-last%vfs.BlockSize))
 	return c, nil
 }
 

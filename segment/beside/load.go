@@ -236,7 +236,10 @@ func (r *Reader) rebuild(owners *partdir.Owners, files vfs.FS, p Purpose, l *Loa
 	f.aborts = l.Aborts.list
 	all := walk.Joined{File: in, Border: r.log.Written, Part: r.log.Rest}
 	valid, err := walk.Log(&all, name, r.log.Base, all.Size(), func(v batch.View, pos int64) error {
-		if !old.Batch(v, pos) {
+		switch {
+		case v.NextOffset() > r.log.End:
+			return manifest.Corrupt(name, pos, "offset")
+		case !old.Batch(v, pos):
 			return manifest.Corrupt(name, pos, "sum")
 		}
 		f.Append(v, pos, r.log.Interval)

@@ -35,6 +35,14 @@ func (c *Verifier) Batch(v []byte, pos int64) bool {
 // Amid says that batches before pos cannot be judged without the one there.
 func (c *Verifier) Amid(pos int64) bool { return pos < c.piece.End }
 
+// Begin is where to begin for a position to be judged: at its piece, or at 0 if that is unknown.
+func (c *Verifier) Begin(pos int64) int64 {
+	if p, known := c.find(pos); known {
+		return p.Begin
+	}
+	return 0
+}
+
 func (c *Verifier) find(pos int64) (Piece, bool) {
 	for len(c.later) > 0 && c.later[0].End <= pos {
 		c.later = c.later[1:]

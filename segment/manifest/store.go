@@ -59,12 +59,16 @@ func (s *Store) Generation() uint64 { return s.generation.Load() }
 func (s *Store) Checkpointed(core int, number uint64) { s.written[core].Store(number) }
 
 // InCheckpoints says that the logs that the manifest has were restored on a core each, whose
-// checkpoints from the given number on have all edits.
-func (s *Store) InCheckpoints(coreOf func(protocol.TopicPartition) int, number uint64) {
+// checkpoints from the given number on have all edits. But the files of one that is set aside may lack their names, and
+// no checkpoint says which those are: its swaps stay.
+func (s *Store) InCheckpoints(home func(protocol.TopicPartition) (core int, aside bool), number uint64) {
 	for tp, l := range s.state.Logs {
-		core := coreOf(tp)
+		core, aside := home(tp)
 		if l.mark != nil {
 			l.mark.Set(core, number)
+		}
+		if aside {
+			continue
 		}
 		for i := range l.Swaps {
 			l.Swaps[i].mark.Set(core, number)
