@@ -67,7 +67,7 @@ func (it *Records) Next() bool {
 	if it.left <= 0 || it.c.bad {
 		return false
 	}
-	n, at := varintAt(it.c.b, 0)
+	n, at := varintAt(it.c.b, 0, intBytes)
 	if n <= 0 || n > math.MaxInt32 || n > int64(len(it.c.b)-at) {
 		it.c.bad = true
 		return false
@@ -78,11 +78,11 @@ func (it *Records) Next() bool {
 	it.c.b = it.c.b[r.size:]
 	it.left--
 
-	time, at := varintAt(b, 1)
-	delta, rest := varintAt(b, at)
+	time, at := varintAt(b, 1, longBytes)
+	delta, rest := varintAt(b, at, intBytes)
 	key, at := bytesAt(b, rest)
 	value, at := bytesAt(b, at)
-	headers, at := varintAt(b, at)
+	headers, at := varintAt(b, at, intBytes)
 	if at > len(b) || delta != int64(int32(delta)) || headers != int64(int32(headers)) ||
 		(headers != 0 || at != len(b)) && !skipHeaders(&cursor{b: b[at:]}, int32(headers)) {
 		it.c.bad = true

@@ -3,6 +3,9 @@ package batch
 // Zigzag varints, as records use them. The reader is bounds-checked and takes at
 // most ten bytes; what does not fit is an error, never a wrong number.
 
+// The most bytes of a time, and of all other numbers: Java's consumer fails at longer ones, however small.
+const longBytes, intBytes = 10, 5
+
 func appendVarint(b []byte, v int64) []byte {
 	u := uint64(v<<1) ^ uint64(v>>63)
 	for u >= 0x80 {
@@ -31,7 +34,7 @@ func readVarint(b []byte) (v int64, n int) {
 
 func readLongVarint(b []byte) (v int64, n int) {
 	var u uint64
-	for i := 0; i < len(b) && i < 10; i++ {
+	for i := 0; i < len(b) && i < longBytes; i++ {
 		c := b[i]
 		if i == 9 && c > 1 {
 			return 0, -1
@@ -44,8 +47,9 @@ func readLongVarint(b []byte) (v int64, n int) {
 	return 0, 0
 }
 
-// varintAt reads the varint at b[at:], and says where it ends. Without one that is beyond b, where the next fails too.
-func varintAt(b []byte, at int) (v int64, end int) {
+// varintAt reads the varint of most bytes at b[at:], and says where it ends. Without one that is beyond b, where the
+// next fails too.
+func varintAt(b []byte, at, most int) (v int64, end int) {
 	switch {
 	case at >= len(b):
 		return 0, len(b) + 1
@@ -55,7 +59,7 @@ func varintAt(b []byte, at int) (v int64, end int) {
 		return int64(twoBytes(uint(b[at])|uint(b[at+1])<<8)) ^ -int64(b[at]&1), at + 2
 	}
 	v, n := readLongVarint(b[at:])
-	if n <= 0 {
+	if n <= 0 || n > most {
 		return 0, len(b) + 1
 	}
 	return v, at + n
@@ -63,7 +67,7 @@ func varintAt(b []byte, at int) (v int64, end int) {
 
 // bytesAt is the same for a length and as many bytes; −1 is null.
 func bytesAt(b []byte, at int) (v []byte, end int) {
-	n, at := varintAt(b, at)
+	n, at := varintAt(b, at, intBytes)
 	switch {
 	case n == -1:
 		return nil, at
@@ -91,8 +95,9 @@ func (c *cursor) varlong() int64 {
 }
 
 func (c *cursor) varint() int32 {
+	had := len(c.b)
 	v := c.varlong()
-	if v != int64(int32(v)) {
+	if v != int64(int32(v)) || had-len(c.b) > intBytes {
 		c.bad, c.b = true, nil
 		return 0
 	}

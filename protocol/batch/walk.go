@@ -182,7 +182,7 @@ func plainFits(b []byte, count int32) bool {
 			return false
 		}
 		p++ // attributes
-		last := min(p+10, end)
+		last := min(p+longBytes, end)
 		for p < last && b[p] >= 0x80 {
 			p++ // timestamp
 		}
@@ -212,7 +212,7 @@ func unsignedAt(b []byte, at int) (u uint64, end int) {
 //go:noinline
 func longUnsignedAt(b []byte, at int) (u uint64, end int) {
 	if at < len(b) {
-		if u, n := binary.Uvarint(b[at:]); n > 0 && u < 1<<40 {
+		if u, n := binary.Uvarint(b[at:]); n > 0 && n <= intBytes {
 			return u, at + n
 		}
 	}

@@ -89,6 +89,8 @@ func (f *forger) structure() {
 	f.record("headers: more counted", bad, func(r *forgedRecord) { r.Headers = varints(1000) })
 	f.record("headers: null key", bad, func(r *forgedRecord) { r.Headers = varints(1, -1, -1) })
 	f.record("headers: value too long", bad, func(r *forgedRecord) { r.Headers = append(varints(1, 1), 'k', 200) })
+	f.record("headers: count of five bytes", good, func(r *forgedRecord) { r.Headers = []byte("\x80\x80\x80\x80\x00") })
+	f.record("headers: count of six bytes", bad, func(r *forgedRecord) { r.Headers = []byte("\x80\x80\x80\x80\x80\x00") })
 	f.record("headers: good", good, func(r *forgedRecord) { r.Headers = append(varints(1, 1), 'k', 1) })
 	f.record("null key and value", good, func(r *forgedRecord) { r.Key, r.Value = nil, nil })
 	f.record("attributes of the record", good, func(r *forgedRecord) { r.Attributes = 0x81 })
