@@ -190,3 +190,36 @@ func TestManyPartitionsAreForgotten(t *testing.T) {
 		}
 	}
 }
+
+// What large frames hold when the budget shrinks is more than their new share. They are finished all the same, and
+// then the budget follows.
+func TestLargeFramesOutlastAShrink(t *testing.T) {
+	const clients, parts, small = 8, 7, 32 << 20
+	r := newRig(t, 1)
+	r.create("t", parts)
+	c, req := r.cores[0], produceRequest("t", 0, records(1, string(make([]byte, 1_000_000))))
+	for p := int32(1); p < parts; p++ {
+		more := req.Topics[0].Partitions[0]
+		more.Partition = p
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, more)
+	}
+	c.limitMemory(4 * small)
+	frame, fds := formatter.AppendRequest(nil, req, 1), []int32{}
+	for range clients {
+		fds = append(fds, r.connect(0))
+		r.write(fds[len(fds)-1], frame[:len(frame)/2])
+	}
+	c.limitMemory(small)
+	for _, fd := range fds {
+		r.write(fd, frame[len(frame)/2:])
+	}
+	r.pass(60, func() { c.limitMemory(small) })
+	for i, fd := range fds {
+		if r.ends[fd].shut || len(r.ends[fd].got) == 0 {
+			t.Fatalf("request %d was not answered: %+v", i, c.net.Figures())
+		}
+	}
+	if c.pool.Budget() != small {
+		t.Errorf("the budget is %d", c.pool.Budget())
+	}
+}

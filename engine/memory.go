@@ -39,9 +39,10 @@ func (c *Core) pinScarce() int { return c.pinMax() / 2 }
 // trimStep is how much memory a core gives back to the kernel at a time.
 const trimStep = 64 << 20
 
-// limitMemory sets the core's budget. Written data that is kept for readers gives way, and
-// free memory beyond the budget goes back to the kernel, a step at each call.
-func (c *Core) limitMemory(budget int64) {
+// limitMemory sets the core's budget, as far as requests under way allow. Written data that is kept for readers gives
+// way, and free memory beyond the budget goes back to the kernel, a step at each call.
+func (c *Core) limitMemory(limit int64) {
+	budget := c.net.Shrink(limit)
 	c.pool.SetBudget(budget)
 	if c.pool.Mapped() <= budget {
 		return

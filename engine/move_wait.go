@@ -39,11 +39,10 @@ func (c *Core) openPartition(tp protocol.TopicPartition, core int) {
 	m := &c.moves
 	c.mark(tp, false, core)
 	c.replicas.Moved()
-	c.produces.fence = nil
-	if !m.closes(tp) {
+	if !m.closes(tp) { // the next move's close, from another core, may have overtaken this
 		return
 	}
-	m.closed = false
+	m.closed, c.produces.fence = false, nil
 	produces, waiting := m.produces, m.waiting
 	m.produces, m.waiting = nil, nil
 	for _, t := range produces {

@@ -1,6 +1,8 @@
 package conn
 
 import (
+	"cmp"
+
 	"millrace/internal/arena"
 	"millrace/internal/clock"
 )
@@ -46,6 +48,7 @@ type largeFrames struct {
 	first, last *Conn
 	most        int   // the largest frame among them; 0: to be counted anew
 	held        int64 // bytes of their buffers, with those that requests still hold
+	limit       int64 // what the core's budget is to be, 0: what it is
 	waiting     int   // how many are paused, because memory is short or the turn has had its part
 	short       bool  // of memory
 	taken       int64 // in this turn
@@ -133,15 +136,31 @@ func (l *largeFrames) grants(s *Set, cn *Conn, more int64) bool {
 	return true
 }
 
+// Shrink says that the core's budget is to be no more than limit, and returns the least that it can be now. Frames
+// under way and requests that wait for storage cannot give their memory back before they are served. So the eldest
+// keeps its room, and all others go by the limit.
+func (s *Set) Shrink(limit int64) (least int64) {
+	l := &s.large
+	l.limit = limit
+	needs := l.held
+	if l.first != nil {
+		needs += int64(arena.SizeFor(l.largest()))
+	}
+	return max(limit, min((needs+largeParts-1)/largeParts*inputParts, s.core.Pool.Budget()))
+}
+
+// budget is what shares are of.
+func (l *largeFrames) budget(s *Set) int64 { return cmp.Or(l.limit, s.core.Pool.Budget()) }
+
 // fits: the eldest may have all that there is for large frames; the others leave room for
 // the largest. Who is in the middle of none may have what is ample.
 func (l *largeFrames) fits(s *Set, cn *Conn, more int64) bool {
-	most := s.core.Pool.Budget() / inputParts * largeParts
+	most := l.budget(s) / inputParts * largeParts
 	switch {
 	case !cn.large.listed:
 		return l.held+more <= most/2
 	case cn == l.first:
-		return l.held+more <= most
+		return l.held+more <= s.core.Pool.Budget()/inputParts*largeParts
 	}
 	eldest := int64(0)
 	if b := l.first.in.buf; b != nil && b.Mark == markLarge {
@@ -153,7 +172,7 @@ func (l *largeFrames) fits(s *Set, cn *Conn, more int64) bool {
 // ample says whether large frames have taken little of their share: then connections keep
 // their buffers, and get at once what they needed before.
 func (l *largeFrames) ample(s *Set) bool {
-	return !l.short && l.held <= s.core.Pool.Budget()/inputParts*largeParts/2
+	return !l.short && l.held <= l.budget(s)/inputParts*largeParts/2
 }
 
 // resume begins a turn's look at those that wait, in their order, as far as memory goes.
