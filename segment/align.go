@@ -28,11 +28,12 @@ func (s *Shard) AppendReceived(l *Log, v batch.View, in *arena.Buf, epoch int32,
 	return base, inside && l.tail.last().buf == in
 }
 
-// putUncopied is put without a copy, but for what fills the last block up. False: b does not lie so in that buffer.
+// putUncopied is put without a copy, but for what fills the last block up. False: b does not lie so in that buffer, or
+// is too small a part of it.
 func (l *Log) putUncopied(g *seg, base int64, b []byte, in *arena.Buf) bool {
 	at, ok := in.Offset(b)
 	head, last := int(ceil(g.size)-g.size), l.tail.last()
-	if !ok || (at+head)%block != 0 || len(b) <= head || last != nil && last.n == 0 {
+	if !ok || (at+head)%block != 0 || len(b) <= max(head, len(in.Mem)/4) || last != nil && last.n == 0 {
 		return false
 	}
 	if head > 0 {

@@ -10,6 +10,7 @@ import (
 
 	"millrace/internal/vfs"
 	"millrace/protocol"
+	"millrace/protocol/batch"
 	"millrace/segment/partdir"
 )
 
@@ -319,5 +320,40 @@ func TestDamagedLogIsEmptiedOnce(t *testing.T) {
 				l.Fault())
 		}
 		r.stop()
+	}
+}
+
+// What .txnindex lacks of a sealed segment travels in the checkpoints, too.
+func TestAbortsOfALogThatIsSetAside(t *testing.T) {
+	for _, rolls := range []int{1, 2} {
+		d := newEmptyLog(t, 4000)
+		faults := vfs.Faulty(d.fs)
+		d.use = faults
+		d.reopen()
+		faults.Add(&vfs.Rule{Name: "/t1-0", Err: syscall.EACCES})
+		put := func(pid int64, key string, size int) { d.put(d.log, d.keyed(pid, key, size)) }
+		for pid := range int64(rolls + 1) { // the last in the active segment
+			put(pid+1, "aborted", 3000)
+			d.put(d.log, batch.EndTxn(new(batch.Builder), batch.Abort, pid+1, 0, 3, d.now.Wall))
+		}
+		for range 2 {
+			if d.checkpoint(); d.log.Fault() == nil {
+				t.Fatal("it is not set aside")
+			}
+			d.now.Mono += 5e9
+			d.reopen()
+		}
+		faults.Clear()
+		for range 2 {
+			d.reopen()
+			d.settle()
+			for pid := range int64(rolls + 1) {
+				res := d.await(d.shard, d.shard.Read(d.log, 2*pid, d.log.marks.LastStable, 1<<20, true))
+				if got := d.take(d.shard, res); len(got) == 0 || len(res.Aborted) != 1 || res.Aborted[0].PID != pid+1 {
+					t.Errorf("producer %d: %v, %d bytes, aborted: %+v", pid+1, res.Code, len(got), res.Aborted)
+				}
+			}
+		}
+		d.stop()
 	}
 }

@@ -441,6 +441,9 @@ func (s *Shard) relieve() {
 		if c == nil {
 			continue
 		}
+		if c.ready() == 0 { // no write will ever take it
+			s.mem.fit(c)
+		}
 		if l.flushedAbs < c.abs+int64(c.ready()) {
 			s.flushTo(l, l.tail.end)
 		} else {

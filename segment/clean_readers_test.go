@@ -60,12 +60,14 @@ func (d *dirtyLog) append(v batch.View) {
 }
 
 // record appends one, in a transaction unless pid is 0.
-func (d *dirtyLog) record(pid int64, key string, size int) {
+func (d *dirtyLog) record(pid int64, key string, size int) { d.append(d.keyed(pid, key, size)) }
+
+func (d *dirtyLog) keyed(pid int64, key string, size int) batch.View {
 	var b batch.Builder
 	b.Reset(batch.Options{Transactional: pid > 0, Idempotent: pid > 0, ProducerID: pid})
 	b.Add(d.now.Wall+d.log.marks.End, []byte(key), make([]byte, size), nil)
 	v, _ := b.Finish()
-	d.append(v)
+	return v
 }
 
 func (d *dirtyLog) abort(pid int64) {

@@ -212,7 +212,7 @@ func (s *Shard) prepare(g *seg, need int64, toRead bool) {
 	g.preparing = true
 	wish := g.wish(need, firstAlloc)
 	fs, dir, id, base, f := s.o.FS, g.log.dir(), g.log.TP.Topic, g.base, g.fd.f
-	create, alloc, sh := !g.onDisk, g.alloc, s.shared
+	create, alloc, sh := !g.onDisk && !(s.recovering && g.log.unmounted), g.alloc, s.shared
 	if f != nil {
 		s.files.pin(g)
 	}

@@ -27,20 +27,18 @@ func ReadLog(r *manifest.Record) (l *LogInfo, rule string) {
 	if r.Start > r.End || r.High > r.End {
 		return l, "marks"
 	}
+	bare := &Log{TP: r.TP}
 	for i := range r.Segments {
 		s := &r.Segments[i]
 		if i > 0 && r.Segments[i-1].End != s.Base || s.Size < 0 || s.End < s.Base {
 			return l, "segments"
 		}
+		bare.segs = append(bare.segs, bare.segFrom(s))
 	}
-	if n := len(r.Segments); len(r.Pending) > 0 {
-		if n == 0 {
-			return l, "pending index entries"
-		}
-		g := (&Log{TP: r.TP}).segFrom(&r.Segments[n-1])
-		if !g.side.RestorePending(g.extent(), r.Pending) {
-			return l, "pending index entries"
-		}
+	if !bare.restorePending(r.Pending) {
+		return l, "pending index entries"
+	}
+	if g := bare.active(); g != nil {
 		l.Pieces = g.side.Pieces()
 	}
 	if err := l.Producers.Decode(r.Producers); err != nil {

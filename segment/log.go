@@ -48,6 +48,7 @@ type Log struct {
 	aborts         bool // it has markers of aborted transactions, or had some
 	advanced       bool
 	root           string // data directory of its files
+	unmounted      bool   // a start has not found its directory: the replay makes no second one
 	destination    string // the one that they are wanted in, while relocations have the log
 	dropped        bool
 	fault          error // why it is set aside, nil: it is not

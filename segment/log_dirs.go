@@ -1,5 +1,7 @@
 package segment
 
+import "slices"
+
 // Partitions may be spread over several data directories; the first has the journals and
 // checkpoints, too. A partition is where its directory is (relocation.go). One that has none yet,
 // because all of it is in the journal, goes where the fewest are.
@@ -56,6 +58,7 @@ func (op *opening) placeLogs() error {
 		for _, l := range s.list {
 			if l.root == "" {
 				l.root = sh.takeLogDir()
+				l.unmounted = slices.ContainsFunc(l.segs, func(g *seg) bool { return g.onDisk })
 			}
 		}
 	}

@@ -2,10 +2,14 @@ package segment
 
 import (
 	"bytes"
+	"errors"
 	"strings"
+	"syscall"
 	"testing"
 
+	"millrace/internal/vfs"
 	"millrace/protocol"
+	"millrace/segment/partdir"
 )
 
 // Partitions are spread over the data directories, stay where they are, and are missed
@@ -107,4 +111,85 @@ func TestPartitionInTwoDirectories(t *testing.T) {
 		t.Fatalf("%d bytes are left", len(got))
 	}
 	r.stop()
+}
+
+// Of two directories of one name, that without metadata goes only if it has no records that count.
+func TestTwinOfADirectoryThatLostItsMetadata(t *testing.T) {
+	d := newEmptyLog(t, 1<<20)
+	d.o.Also = []string{"/more"}
+	d.record(0, "a", 10_000)
+	d.stop()
+	file := d.log.segs[0].path(partdir.Log)
+	if err := errors.Join(d.fs.MkdirAll("/more/log/t1-0"),
+		d.fs.Rename("/data/log/t1-0/partition.metadata", "/more/log/t1-0/partition.metadata")); err != nil {
+		t.Fatal(err)
+	}
+	d.open()
+	d.settle()
+	d.stop()
+	if _, err := d.fs.Stat(file); err != nil {
+		t.Error(err)
+	}
+}
+
+// A replay that is short of memory makes no second directory for a log whose own is not mounted.
+func TestReplayWithoutTheLogsDirectory(t *testing.T) {
+	d := newEmptyLog(t, 1<<20)
+	d.o.JournalFile, d.o.JournalMax = 64<<20, 192<<20
+	d.record(0, "a", 900_000)
+	d.reopen()
+	d.checkpoint()
+	for range 40 {
+		d.record(0, "b", 900_000)
+	}
+	d.crash(true)
+	if err := d.fs.Rename("/data/log/t1-0", "/data/away"); err != nil {
+		t.Fatal(err)
+	}
+	d.budget = 24 << 20
+	if d.openErr() == nil {
+		t.Error("a start that frees the journal")
+		d.stop()
+	}
+	if _, err := d.fs.Stat("/data/log/t1-0"); err == nil {
+		t.Fatal("there is a second directory")
+	}
+	if err := d.fs.Rename("/data/away", "/data/log/t1-0"); err != nil {
+		t.Fatal(err)
+	}
+	d.open()
+	if got := d.readAll(d.rig.log(firstTP), 0, 41, 1<<20); len(got) < 41*900_000 {
+		t.Errorf("%d bytes", len(got))
+	}
+	d.stop()
+}
+
+// What is left of a move, and cannot be told or taken away, stops its own partition at most.
+func TestCopyThatCannotBeRecovered(t *testing.T) {
+	for ending, rule := range map[string]vfs.Rule{
+		"-ready":  {Name: "/t1-0", Err: syscall.EACCES},
+		"-future": {Name: "/more/log/", Calls: vfs.CallRename, Err: syscall.EACCES},
+	} {
+		r := newRig(t, 1)
+		r.o.Also = []string{"/more"}
+		r.topic(1, 1, DefaultConfig())
+		r.topic(2, 1, DefaultConfig())
+		r.open()
+		want := map[protocol.TopicPartition][]byte{}
+		r.feed(5, want)
+		r.stop()
+		if err := r.fs.MkdirAll("/more/log/" + topicID(1).String() + ".0.1_0_1" + ending); err != nil {
+			t.Fatal(err)
+		}
+		r.use = vfs.Faulty(r.fs, &rule)
+		r.open()
+		if aside := r.log(firstTP).Fault() != nil; aside != (ending == "-ready") || r.log(secondTP).Fault() != nil {
+			t.Errorf("%s: %v, %v", ending, r.log(firstTP).Fault(), r.log(secondTP).Fault())
+		}
+		r.stop()
+		r.use = r.fs
+		r.open()
+		r.holds("mended", want)
+		r.stop()
+	}
 }

@@ -94,6 +94,11 @@ func (w *snapshot) takeAside(l *Log) {
 	if g := l.active(); g != nil && !g.sealed() {
 		r.Pending = g.side.AppendPending(r.Pending)
 	}
+	for _, g := range l.segs {
+		if g.sealed() {
+			r.Pending = g.side.AppendAborts(r.Pending)
+		}
+	}
 }
 
 // unwritten is where the part of the tail begins that is not wholly in files: at a whole

@@ -34,7 +34,7 @@ func (l *Log) restore(r *manifest.Record) string {
 	if rule := l.restoreTail(r.Tail); rule != "" {
 		return rule
 	}
-	if len(r.Pending) > 0 && (g == nil || !g.side.RestorePending(g.extent(), r.Pending)) {
+	if !l.restorePending(r.Pending) {
 		return "pending index entries"
 	}
 	l.aborts = slices.ContainsFunc(l.segs, func(g *seg) bool { return g.side.HasAborts() }) && !mutant.ForgetAborts
@@ -48,6 +48,27 @@ func (l *Log) restore(r *manifest.Record) string {
 		return "epochs"
 	}
 	return ""
+}
+
+// restorePending gives the segments what their files lack. False: it cannot be theirs.
+func (l *Log) restorePending(pending []byte) bool {
+	g := l.active()
+	if g == nil {
+		return len(pending) == 0
+	}
+	active := g.base
+	if g.sealed() {
+		active = g.end
+	}
+	own, sealed := beside.SplitPending(pending, active)
+	for i := range sealed.Entries() {
+		a := sealed.At(i)
+		if a.Last < l.segs[0].base {
+			return false
+		}
+		l.segmentOf(a.Last).side.Abort(a)
+	}
+	return g.side.RestorePending(g.extent(), own)
 }
 
 // restoreTail puts the log's last bytes into the tail: usually those behind the last whole

@@ -15,6 +15,8 @@ import (
 //	offsets u32, times u32, pieces u32, then offset i64 and position u32 of each,
 //	time i64 and offset i64, begin i64, end i64, next offset i64 and sum u32, and
 //	what .txnindex lacks, as it will have it
+//
+// Of a log that is set aside there follows what that of its sealed segments lacks. Their other files can be made anew.
 
 const (
 	pendingHead   = 12
@@ -67,6 +69,37 @@ func (f *Files) AppendPending(b []byte) []byte {
 	return append(b, f.aborts.Bytes()[f.kept*index.AbortSize:]...)
 }
 
+// AppendAborts appends what .txnindex of a sealed segment lacks to what is pending, oldest segment first.
+func (f *Files) AppendAborts(b []byte) []byte {
+	lacking := f.aborts.Bytes()[f.kept*index.AbortSize:]
+	if len(b) == 0 && len(lacking) > 0 {
+		b = append(b, make([]byte, pendingHead)...)
+	}
+	return append(b, lacking...)
+}
+
+// SplitPending takes those off again: their markers lie below active, the base of that segment or the log's end.
+func SplitPending(b []byte, active int64) (own []byte, sealed index.Aborts) {
+	if len(b) < pendingHead {
+		return b, sealed
+	}
+	for at := pendingHead + pendingEntries(b); at < uint64(len(b)); at += index.AbortSize {
+		if sealed, err := index.ParseAborts(0, b[at:], active); err == nil {
+			if at == pendingHead {
+				at = 0
+			}
+			return b[:at], sealed
+		}
+	}
+	return b, sealed
+}
+
+// pendingEntries is how many bytes lie between the head and the aborted transactions.
+func pendingEntries(b []byte) uint64 {
+	n, times, pieces := uint64(le.Uint32(b)), uint64(le.Uint32(b[4:])), uint64(le.Uint32(b[8:]))
+	return n*pendingOffset + times*pendingTime + pieces*pendingPiece
+}
+
 // RestorePending takes over what AppendPending wrote. False: it cannot be of this segment.
 func (f *Files) RestorePending(log Log, b []byte) bool {
 	if len(b) == 0 {
@@ -75,9 +108,8 @@ func (f *Files) RestorePending(log Log, b []byte) bool {
 	if len(b) < pendingHead || log.Sealed {
 		return false
 	}
-	n, times, pieces := uint64(le.Uint32(b)), uint64(le.Uint32(b[4:])), uint64(le.Uint32(b[8:]))
+	n, times, pieces, known := le.Uint32(b), le.Uint32(b[4:]), le.Uint32(b[8:]), pendingEntries(b)
 	b = b[pendingHead:]
-	known := n*pendingOffset + times*pendingTime + pieces*pendingPiece
 	if uint64(len(b)) < known {
 		return false
 	}

@@ -38,7 +38,7 @@ type Record struct {
 	Tail      []byte // of the active segment: what follows its last whole block
 	Producers []byte // segment/producer
 	Epochs    []byte // segment/epoch
-	Pending   []byte // of the active segment: what is not in .index, .timeindex and .sums
+	Pending   []byte // of the active segment: what is not in .index, .timeindex and .sums; segment/beside
 }
 
 // Older says that another record of the same log is newer. It is the one rule for that.

@@ -28,6 +28,7 @@ type dirEntry struct {
 // CheckDirs moves away what is not in the image, and checks that what should be
 // there is.
 func (d *Directory) CheckDirs() error {
+	d.Faults = map[string]error{}
 	all, err := d.listDirs()
 	if err != nil {
 		return err
@@ -52,7 +53,6 @@ func (d *Directory) CheckDirs() error {
 		return err
 	}
 	d.Places = make(map[string]string, len(all))
-	d.Faults = map[string]error{}
 	kept := make(map[string]*dirEntry, len(all))
 	count := make(map[string]int, len(all))
 	for i := range all {
@@ -68,12 +68,12 @@ func (d *Directory) CheckDirs() error {
 			continue
 		}
 		if have := kept[e.name]; have != nil {
-			if have.hasID == e.hasID && (e.hasID || d.relies(e, byName[e.topic])) {
+			if t := byName[e.topic]; d.counts(have, t) && d.counts(e, t) {
 				d.Faults[e.name] = fmt.Errorf("segment: %s: a partition of that name is in %s, too: %w", e.path(),
 					have.root, syscall.EEXIST)
 				continue
 			}
-			if have.hasID || !e.hasID { // the other was torn before anything relied on it
+			if !d.counts(e, byName[e.topic]) {
 				have, e = e, have
 			}
 			d.removeDir(have.path(), have.name)
@@ -81,6 +81,15 @@ func (d *Directory) CheckDirs() error {
 		kept[e.name], d.Places[e.name] = e, e.root
 	}
 	return nil
+}
+
+// counts is false for one of two directories of a name that was torn before anything relied on it.
+func (d *Directory) counts(e *dirEntry, t *Topic) bool {
+	if e.hasID || !d.relies(e, t) {
+		return e.hasID
+	}
+	names, err := d.o.FS.List(e.path())
+	return err != nil || slices.ContainsFunc(names, partdir.OfSegment)
 }
 
 // listDirs has no copies between data directories: those have taken their place, or are to be deleted.
@@ -91,13 +100,28 @@ func (d *Directory) listDirs() (all []dirEntry, err error) {
 			return nil, fmt.Errorf("segment: list %s: %w", partdir.Root(root), err)
 		}
 		for _, name := range names {
-			if name, err = relocate.Recover(d.o.FS, d.o.Dirs, root, name, d.nameOf); err != nil {
-				return nil, fmt.Errorf("segment: a copy of a partition in %s: %w", root, err)
+			now, err := relocate.Recover(d.o.FS, d.o.Dirs, root, name, d.nameOf)
+			if err == nil {
+				all = append(all, dirEntry{root: root, name: now})
+			} else if err = d.copyStays(root, name, err); err != nil {
+				return nil, err
 			}
-			all = append(all, dirEntry{root: root, name: name})
 		}
 	}
 	return all, nil
+}
+
+// copyStays notes a copy that could not be put in its place or out of the way. A whole one stops its partition: it may
+// be the only one.
+func (d *Directory) copyStays(root, name string, err error) error {
+	if err = fmt.Errorf("segment: a copy of a partition in %s: %w", root, err); !manifest.Damaged(err) {
+		return err
+	}
+	if tp, whole := relocate.Ready(name); whole {
+		d.Faults[d.nameOf(tp)] = err
+	}
+	d.Notes = append(d.Notes, err.Error())
+	return nil
 }
 
 func (d *Directory) nameOf(tp protocol.TopicPartition) string {
