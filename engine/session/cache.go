@@ -275,6 +275,7 @@ func (c *Cache) touch(s *session, now clock.Instant) {
 	c.newest = s
 	c.partitions += s.n - s.counted
 	s.counted = s.n
+	s.fitIndex()
 	aged := now.Sub(s.created) > c.o.EvictAfter
 	s.evictByAny = aged
 	s.evictByFollow = aged || !s.privileged

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"maps"
 	"math"
 
 	"millrace/internal/clock"
@@ -63,6 +64,7 @@ type session struct {
 	n            int
 	names        map[nameKey]*Partition
 	ids          map[idKey]*Partition
+	indexed      int // the most that those have had
 	spare        *Partition
 	attached     any
 	older, newer *session // in the cache's order of use
@@ -120,7 +122,18 @@ func (s *session) index(p *Partition, partition int32) {
 	} else {
 		s.names[nameKey{p.Topic, partition}] = p
 	}
+	s.indexed = max(s.indexed, len(s.ids)+len(s.names))
 }
+
+// fitIndex makes the maps anew where they have had far more: they never shrink, and only what they have counts (I5).
+func (s *session) fitIndex() {
+	if s.indexed > 2*s.n+fewIndexed {
+		s.ids, s.names, s.indexed = maps.Collect(maps.All(s.ids)), maps.Collect(maps.All(s.names)), s.n
+	}
+}
+
+// fewIndexed are not worth that.
+const fewIndexed = 64
 
 // forget drops a partition; an unknown one is no error.
 func (s *session) forget(t *hot.FetchTopic, partition int32) {
@@ -204,7 +217,7 @@ func (s *session) reset() {
 	if s.first != nil { // in one step: answers of others wait for it
 		s.last.next, s.spare = s.spare, s.first
 	}
-	*s = session{names: s.names, ids: s.ids, spare: s.spare, byID: s.byID, width: s.width}
+	*s = session{names: s.names, ids: s.ids, indexed: s.indexed, spare: s.spare, byID: s.byID, width: s.width}
 }
 
 // Ticket is one Fetch request under way. Hand it to End when the answer is made.
