@@ -288,3 +288,22 @@ func TestFailingPartitionStarvesNoOther(t *testing.T) {
 		t.Errorf("code %d, and %d bytes of the other", got[0].ErrorCode, len(got[1].RecordBatches))
 	}
 }
+
+// Nor where it has taken the whole limit for its estimate.
+func TestFailingPartitionGivesTheLimitBack(t *testing.T) {
+	for cores := 1; cores <= 2; cores++ {
+		r, fd, _ := coldRig(t, cores)
+		large := records(1, strings.Repeat("x", 900_000))
+		r.says(r.ask(fd, produceRequest("t", 1, large)))
+		r.unread = true
+		r.fs.SetPages(vfs.NoPages)
+		req := coldFetch(2, 0, 500_000, 500_000)
+		req.Topics[0].Partitions[1].FetchOffset = 16
+		r.write(fd, formatter.AppendRequest(nil, req, 42))
+		r.failReads()
+		got := r.answer(fd, req).(*kmsg.FetchResponse).Topics[0].Partitions
+		if got[0].ErrorCode != int16(protocol.KafkaStorageError) || len(got[1].RecordBatches) != len(large) {
+			t.Errorf("%d cores: code %d, and %d bytes of the other", cores, got[0].ErrorCode, len(got[1].RecordBatches))
+		}
+	}
+}

@@ -62,6 +62,10 @@ func (b *readTable) serve(c *Core, s *readSub) {
 		if r.atEnd && r.watch != nil && !r.grown && len(s.reads) >= wideFrom {
 			continue // another one has woken the plan
 		}
+		if r.failed {
+			r.from, r.to, r.aborted, r.deferred = 0, 0, [2]int{}, deferredRead{}
+			continue
+		}
 		r.unwatch()
 		most := min(left, r.max)
 		b.readOne(c, s, i, most, first)
@@ -224,6 +228,8 @@ func (b *readTable) readCold(c *Core, s *readSub, i int, r segment.Result) {
 	case part == nil:
 	case rd.code == protocol.OffsetOutOfRange && !c.sure(part):
 		rd.code = protocol.NotLeaderOrFollower
+	case rd.code == protocol.KafkaStorageError || rd.code == protocol.CorruptMessage:
+		rd.failed, s.failed = true, true
 	case rd.bytes == 0 && rd.code == protocol.None:
 		if b.watch(s, i, part); blocked || s.pinBlocked { // else there is nothing whole within the limits
 			b.blockPins(part)

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"millrace/internal/clock"
 	"millrace/internal/heap"
 	"millrace/protocol"
@@ -83,6 +85,7 @@ type readSub struct {
 	scarce     bool // with it readers hold so much that further answers are cut short
 	atEnd      bool // it is away from home, and all its partitions are watched at their ends
 	moved      bool // a partition is another core's
+	failed     bool // a read from the disk has, in this gathering
 	lent       bool // is with the other core
 }
 
@@ -103,6 +106,7 @@ type partitionRead struct {
 	aborted  [2]int // its part of the aborted transactions
 	cold     bool   // they came from the disk
 	first    bool   // and before those of any other partition
+	failed   bool   // the disk did not give them: code stands, and it is not read again
 	sent     bool   // they went into the answer
 	atEnd    bool   // see partition.endsAt
 	grown    bool   // while it was watched
@@ -161,7 +165,10 @@ func (b *readTable) gather(c *Core, p *readPlan) {
 	p.again, p.deferred, p.behind, p.found = false, false, 0, 0
 	p.pending = 1 // this function's own, so that the answer waits for the last part
 	for i, s := range p.subs {
-		if s == nil || len(s.reads) == 0 || b.watches.standsIn(c, s) {
+		if s == nil || len(s.reads) == 0 {
+			continue
+		}
+		if s.failed = false; b.watches.standsIn(c, s) {
 			continue
 		}
 		p.pending++
@@ -207,6 +214,10 @@ func (b *readTable) subDone(c *Core, p *readPlan) {
 		b.gatherDeferred(c, p)
 		return
 	}
+	if p.starves() {
+		b.gather(c, p)
+		return
+	}
 	if p.reader.enough(c) {
 		p.state = planAnswered
 		c.timers.deadlines.Remove(&p.timer)
@@ -236,6 +247,23 @@ func (p *readPlan) moved() bool {
 		}
 	}
 	return false
+}
+
+// starves says that nothing was found but an error of the disk, though other partitions have records. The read that
+// failed had their part of the limit, and would have it again at each request.
+func (p *readPlan) starves() bool {
+	if !slices.ContainsFunc(p.subs, func(s *readSub) bool { return s != nil && len(s.reads) > 0 && s.failed }) {
+		return false
+	}
+	others := false
+	for _, at := range p.order {
+		r := &p.subs[at.core].reads[at.read]
+		if r.bytes > 0 {
+			return false
+		}
+		others = others || r.code == protocol.None && r.offset < r.high
+	}
+	return others
 }
 
 // park waits for more. What was read is given back: it is read again, with what has come,
