@@ -49,6 +49,10 @@ func newDirtyLog(t *testing.T) *dirtyLog {
 
 func (d *dirtyLog) reopen() {
 	d.stop()
+	d.resume()
+}
+
+func (d *dirtyLog) resume() {
 	d.open()
 	d.log = d.rig.log(firstTP)
 	d.shard = homeOf(d.log)

@@ -131,6 +131,7 @@ func (s *Shard) filesPut(t *cleaning, res cleaned) {
 		s.onLogError(l, "swap of "+t.seg.path(partdir.Log), res.err)
 		if l.fault != nil { // the next start puts the files in their places
 			t.seg.preparing, t.seg.loading, l.clean.swapping = false, false, false
+			s.rd.fileReady(t.seg, res.err)
 			s.endRound()
 		}
 		return

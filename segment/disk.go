@@ -120,6 +120,11 @@ func (op *opening) finishLog(l *Log) error {
 	if names, err = swap.Finish(files, l.dir(), names, has); err != nil {
 		return err
 	}
+	if swapped && len(names) > 0 { // the manifest is going to forget it
+		if err := files.SyncDir(l.dir()); err != nil {
+			return fmt.Errorf("segment: sync %s: %w", l.dir(), err)
+		}
+	}
 	have := make(map[string]bool, len(names))
 	for _, n := range names {
 		have[n] = true

@@ -100,15 +100,7 @@ func TestAbortsAreNotGuessed(t *testing.T) {
 
 // The manifest keeps a swap until its files have their names, however many starts fail at that.
 func TestSwapOfALogThatStaysAside(t *testing.T) {
-	d := newEmptyLog(t, 4000)
-	faults := vfs.Faulty(d.fs)
-	d.use = faults
-	for _, key := range []string{"a", "a", "only here", "a", "a"} {
-		d.record(0, key, 1500)
-	}
-	d.reopen()
-	cfg := cleanConfig(8000) // two segments become one
-	d.shard.Configure(d.log, cfg)
+	d, faults := newMergingLog(t)
 	faults.Add(&vfs.Rule{Name: "/t1-0", Calls: vfs.CallRename, Err: syscall.EACCES})
 	d.cleanUntil(func() bool { return d.log.Fault() != nil })
 	for range 2 {
@@ -118,13 +110,66 @@ func TestSwapOfALogThatStaysAside(t *testing.T) {
 	}
 	faults.Clear()
 	for range 2 {
-		if d.reopen(); d.log.Fault() != nil {
-			t.Fatal(d.log.Fault())
-		}
-		res := d.await(d.shard, d.shard.Read(d.log, 2, 3, 1<<20, false))
-		if got := d.take(d.shard, res); !bytes.Contains(got, []byte("only here")) {
-			t.Fatalf("%v, %d bytes", res.Code, len(got))
-		}
+		d.reopen()
+		d.hasMerged()
 	}
+	d.stop()
+}
+
+// newMergingLog has two sealed segments that the cleaner is going to make one of. Offset 2 is in the second.
+func newMergingLog(t *testing.T) (*dirtyLog, *vfs.Faults) {
+	d := newEmptyLog(t, 4000)
+	faults := vfs.Faulty(d.fs)
+	d.use = faults
+	for _, key := range []string{"a", "a", "only here", "a", "a"} {
+		d.record(0, key, 1500)
+	}
+	d.reopen()
+	d.shard.Configure(d.log, cleanConfig(8000))
+	return d, faults
+}
+
+func (d *dirtyLog) hasMerged() {
+	d.t.Helper()
+	if d.log.Fault() != nil {
+		d.t.Fatal(d.log.Fault())
+	}
+	res := d.await(d.shard, d.shard.Read(d.log, 2, 3, 1<<20, false))
+	if got := d.take(d.shard, res); !bytes.Contains(got, []byte("only here")) {
+		d.t.Fatalf("%v, %d bytes", res.Code, len(got))
+	}
+}
+
+// A start sees names that a killed process has given and not synced. It syncs them before the swap is forgotten.
+func TestSwapWhoseNamesAreNotDurable(t *testing.T) {
+	d, faults := newMergingLog(t)
+	synced := &vfs.Rule{Name: "/t1-0", Calls: vfs.CallSyncDir, Skip: 1, Err: syscall.EIO}
+	faults.Add(synced)
+	d.cleanUntil(func() bool { return faults.Hits(synced) > 0 })
+	d.crash(false)
+	faults.Clear()
+	synced = &vfs.Rule{Name: "/t1-0", Calls: vfs.CallSyncDir}
+	faults.Add(synced)
+	if d.open(); faults.Hits(synced) == 0 {
+		t.Error("the directory is not synced")
+	}
+	d.settle()
+	d.crash(true)
+	d.resume()
+	d.hasMerged()
+	d.stop()
+}
+
+// Who waits for the files of a swap is answered when they cannot be put in place.
+func TestReaderOfASwapThatFails(t *testing.T) {
+	d, faults := newMergingLog(t)
+	faults.Add(&vfs.Rule{Name: "/t1-0", Calls: vfs.CallRename, Err: syscall.EACCES})
+	d.cleanUntil(func() bool { return d.shard.clean.now != nil && d.shard.clean.now.state == cleanPutting })
+	id := d.shard.Read(d.log, 2, 3, 1<<20, false)
+	d.turn()
+	if res := d.await(d.shard, id); res.Code != protocol.KafkaStorageError {
+		t.Errorf("code %v", res.Code)
+	}
+	d.now.Mono += 5e9
 	d.stop()
 }

@@ -104,10 +104,10 @@ func (p *Place) Put(base int64, gen uint64, old []int64) (gone []string, err err
 }
 
 // Finish does what a crash left of swaps in a directory with those names: files of a segment that
-// the log has get their place, all others go. It returns the names that are there then.
+// the log has get their place, all others go. It returns the names that are there then. Those are not
+// durable before the caller has synced the directory, also where it was a killed process that gave them.
 func Finish(files vfs.FS, dir string, names []string, has func(base int64, gen uint64) bool) ([]string, error) {
 	kept := names[:0:0]
-	moved := false
 	for _, n := range names {
 		base, ending, gen, ok := ParseName(n)
 		if !ok {
@@ -128,13 +128,7 @@ func Finish(files vfs.FS, dir string, names []string, has func(base int64, gen u
 		if err := files.Rename(from, to); err != nil {
 			return nil, fmt.Errorf("segment: rename %s: %w", from, err)
 		}
-		moved = true
 		kept = append(kept, filepath.Base(to))
-	}
-	if moved {
-		if err := files.SyncDir(dir); err != nil {
-			return nil, fmt.Errorf("segment: sync %s: %w", dir, err)
-		}
 	}
 	return kept, nil
 }
