@@ -322,7 +322,8 @@ func (rd *reader) scan(r *reading) outcome {
 			return rd.pause(r, first, p)
 		}
 		h, ok := w.look(p, next)
-		if ok && r.endsBefore(&h, first) {
+		ends := ok && r.endsBefore(&h, first)
+		if ends && (first >= 0 || !r.beyond(&h)) { // that there is nothing below the limit is not taken on trust
 			break
 		}
 		if ok {
@@ -339,6 +340,9 @@ func (rd *reader) scan(r *reading) outcome {
 				return rd.damaged(r, p, h.rule)
 			}
 			return rd.awaitBytes(r, first, next, p, &h)
+		}
+		if ends {
+			break
 		}
 		budget.Work -= walkWork
 		next = h.after
@@ -380,10 +384,13 @@ func (rd *reader) pause(r *reading, first, p int64) outcome {
 	return budgetSpent
 }
 
+// beyond says that a batch ends behind the limit.
+func (r *reading) beyond(h *batchAt) bool { return h.after > max(r.limit, r.from) }
+
 // endsBefore says that a batch is beyond what is asked for. first is where that begins which was found, −1: nothing.
 func (r *reading) endsBefore(h *batchAt, first int64) bool {
 	switch {
-	case h.after > max(r.limit, r.from):
+	case r.beyond(h):
 		return true
 	case first >= 0:
 		return h.pos+h.size-first > int64(r.max)

@@ -113,3 +113,16 @@ func TestPositionTooCloseToTheEnd(t *testing.T) {
 	c.settle()
 	c.stop()
 }
+
+// A damaged batch that seems to end beyond the limit does not pass for none: a follower would take that for a gap.
+func TestRotThatSeemsBeyondTheLimit(t *testing.T) {
+	d, at := newFlatLog(t, 1<<20, 100, 1000)
+	if err := d.fs.Flip(d.log.segs[0].path(partdir.Log), at[0]+26, 64); err != nil { // the last offset's delta
+		t.Fatal(err)
+	}
+	if res := d.await(d.shard, d.shard.Read(d.log, 0, 10, 1<<20, false)); res.Code != protocol.CorruptMessage {
+		t.Errorf("code %v, %d extents", res.Code, len(res.Extents))
+	}
+	d.settle()
+	d.stop()
+}
