@@ -134,6 +134,7 @@ type segWrite struct {
 	chunks  []*chunk
 	vec     [][]byte
 	through bool
+	dsync   bool
 }
 
 // flushLog sends what is ready of one log. False: there is more, but no room.
@@ -193,7 +194,7 @@ func (f *flusher) fly(c *chunk, to int, paced, durable bool) []byte {
 // flushChunks sends one write off. through: the journal waits for it.
 func (s *Shard) flushChunks(chunks []*chunk, end int64, through bool, out *Effects) {
 	w, g, dsync := s.fl.writes.Get(), chunks[0].seg, through && s.j.Dsync()
-	w.chunks, w.through = append(w.chunks, chunks...), through
+	w.chunks, w.through, w.dsync = append(w.chunks, chunks...), through, dsync
 	for _, c := range chunks {
 		w.vec = append(w.vec, s.fl.fly(c, min(c.ready(), int(end-c.pos)), !through, dsync))
 	}
@@ -251,7 +252,7 @@ func (s *Shard) prepared(g *seg, p preparedFile) {
 // flushDone is the completion of a segment write.
 func (s *Shard) flushDone(w *segWrite, res int32) {
 	g := w.chunks[0].seg
-	if res < 0 && w.through && !again(res) && !g.fd.f.Direct() { // it has synced, and may tell of earlier writes (D4)
+	if res < 0 && w.dsync && !again(res) && !g.fd.f.Direct() { // it has synced, and may tell of earlier writes (D4)
 		s.fail("segment write "+g.path(partdir.Log), syscall.Errno(-res))
 	}
 	for i, c := range w.chunks {

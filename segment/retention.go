@@ -6,6 +6,7 @@ import (
 
 	"millrace/internal/clock"
 	"millrace/internal/mutant"
+	"millrace/internal/vfs"
 	"millrace/segment/journal"
 	"millrace/segment/partdir"
 	"millrace/segment/removal"
@@ -321,7 +322,9 @@ func (s *Shard) removed(segs []*seg, l removal.Left) {
 }
 
 func (s *Shard) noteRemoval(err error) {
-	if err != nil {
+	if vfs.OfSync(err) {
+		s.fail("deleting files", err)
+	} else if err != nil {
 		s.log.Warn("deleting files failed: the next start does it", "err", err)
 	}
 }

@@ -163,13 +163,18 @@ func (r *throughRig) failThrough(kind IOKind, errno syscall.Errno) {
 
 // A segment that cannot be written holds no acknowledgement up: the journal takes the batches after all.
 func TestWriteThroughFallsBack(t *testing.T) {
-	for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EPERM} {
-		r := newThroughRig(t, nil)
-		r.failThrough(IOWrite, errno)
-		r.acked()
-		r.failIO = nil
-		r.lose()
-		r.stop()
+	for _, direct := range []bool{true, false} {
+		for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EPERM} {
+			r := newThroughRig(t, func(r *rig) {
+				r.fs.SetDirect(direct)
+				r.fs.SetDsync(direct) // else the write is a sync
+			})
+			r.failThrough(IOWrite, errno)
+			r.acked()
+			r.failIO = nil
+			r.lose()
+			r.stop()
+		}
 	}
 }
 

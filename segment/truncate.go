@@ -7,6 +7,7 @@ import (
 	"millrace/internal/invariant"
 	"millrace/internal/mutant"
 	"millrace/internal/parallel"
+	"millrace/internal/vfs"
 	"millrace/segment/durable"
 	"millrace/segment/manifest"
 	"millrace/segment/partdir"
@@ -189,7 +190,7 @@ func (s *Shard) truncated(r moveResult) {
 	switch {
 	case r.err == nil:
 		t.written = t.taken
-	case r.void: // once more, but for a log that is set aside by this, or was deleted meanwhile
+	case r.void && !vfs.OfSync(r.err): // once more, but for a log that is set aside by this, or was deleted meanwhile
 		t.settling = append(t.settling, t.taken...)
 		dropped := func(c *truncation) bool { return c.log.dropped } // its files may be another topic's
 		if !errors.Is(r.err, partdir.ErrReplaced) && !slices.ContainsFunc(t.taken, dropped) {

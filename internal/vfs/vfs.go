@@ -22,13 +22,15 @@ func NoSpace(err error) bool { return isOneOf(err, passing) }
 // The operations that make something durable, as errors name them.
 const opSync, opSyncDir, opSyncFS = "sync", "sync directory", "syncfs"
 
-// isOneOf is false for an error of a sync, whatever reason it gives: what was written before may be lost, and the next
-// sync would not tell (docs/ASSUMPTIONS.md, D4).
+// OfSync says that a sync has failed. That never passes, whatever reason it gives: what was written before may be lost,
+// and the next sync would not tell (docs/ASSUMPTIONS.md, D4).
+func OfSync(err error) bool {
+	e, ok := errors.AsType[*fs.PathError](err)
+	return ok && (e.Op == opSync || e.Op == opSyncDir || e.Op == opSyncFS)
+}
+
 func isOneOf(err error, kinds []error) bool {
-	if e, ok := errors.AsType[*fs.PathError](err); ok && (e.Op == opSync || e.Op == opSyncDir || e.Op == opSyncFS) {
-		return false
-	}
-	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
+	return !OfSync(err) && slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }
 
 // OfNames are errors that say something of one name, and nothing of the medium.

@@ -3,6 +3,7 @@ package durable
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"millrace/internal/mutant"
 	"millrace/internal/parallel"
@@ -68,12 +69,12 @@ func (t *Task) Run() error {
 			}
 		}
 	}
-	err := parallel.Do(len(t.Ends), t.Workers, func(i int) error { return t.change(&t.Ends[i]) })
+	err := t.each(len(t.Ends), func(i int) error { return t.change(&t.Ends[i]) })
 	if err == nil {
-		err = parallel.Do(len(t.Cuts), t.Workers, func(i int) error { return t.cut(&t.Cuts[i]) })
+		err = t.each(len(t.Cuts), func(i int) error { return t.cut(&t.Cuts[i]) })
 	}
 	if err == nil {
-		err = parallel.Do(len(t.Indexes), t.Workers, func(i int) error { return t.change(&t.Indexes[i]) })
+		err = t.each(len(t.Indexes), func(i int) error { return t.change(&t.Indexes[i]) })
 	}
 	if err != nil {
 		return err
@@ -87,6 +88,22 @@ func (t *Task) Run() error {
 		}
 	}
 	return nil
+}
+
+// each is parallel.Do, but no other error hides that of a sync: it is told only once.
+func (t *Task) each(n int, do func(i int) error) error {
+	var final atomic.Pointer[error]
+	err := parallel.Do(n, t.Workers, func(i int) error {
+		err := do(i)
+		if vfs.OfSync(err) {
+			final.Store(&err)
+		}
+		return err
+	})
+	if e := final.Load(); e != nil {
+		return *e
+	}
+	return err
 }
 
 // syncDirs makes the names of new files durable, whosever the directories are by now.
