@@ -44,7 +44,7 @@ func (s *Shard) drainTurn() {
 	switch {
 	case s.checkpoint.final && s.checkpoint.state == checkpointIdle:
 		s.drained = s.filesAtRest()
-	case s.full && s.quiet() && s.now.Mono >= s.drainBy:
+	case s.full && !s.j.Writing() && !s.j.Due() && s.now.Mono >= s.drainBy: // entries that find no room are given up
 		s.log.Warn("stopped without writing all segments: the next start recovers from the journal",
 			"err", s.why)
 		s.drained, s.partly = true, true

@@ -118,3 +118,36 @@ func TestMoreCoresOnFullDisk(t *testing.T) {
 	r.settle()
 	r.stop()
 }
+
+// Entries that need no admission may use up what is left of the journal. A stop ends all the same.
+func TestStopWithAJournalThatIsUsedUp(t *testing.T) {
+	r := newRig(t, 10)
+	r.topic(1, 1, DefaultConfig())
+	r.open()
+	s, l := r.shards[0], r.log(firstTP)
+	for range 300 {
+		r.put(l, makeBatch(t, 1, 10, r.now.Wall, 1))
+	}
+	r.settle()
+	r.fillDisk(nil)
+	for s.Durable() == s.Staged() {
+		if l.marks.Start == l.marks.High {
+			t.Fatal("the journal has room")
+		}
+		s.SetStart(l, l.marks.Start+1)
+		for range 10 {
+			r.turn()
+			r.perform(len(r.waiting))
+		}
+	}
+	s.Drain()
+	for began := r.now.Mono; !s.Drained(); r.perform(len(r.waiting)) {
+		if r.turn(); r.now.Mono.Sub(began) > 2*drainPatience {
+			t.Fatal("not drained")
+		}
+	}
+	r.close()
+	r.fs.SetCapacity(0)
+	r.open()
+	r.stop()
+}
