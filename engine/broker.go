@@ -51,7 +51,7 @@ type Broker struct {
 	mayHaveLost bool
 	jobs        helpers
 	unlock      []func() error
-	directory   [16]byte // directory.id of meta.properties
+	directory   directoryIDs
 
 	fatal   chan error
 	once    sync.Once
@@ -171,7 +171,7 @@ func (b *Broker) openStorage() error {
 		return err
 	}
 	shards, rep, err := segment.Open(segment.Options{
-		FS: b.cfg.FS, Dir: b.cfg.DataDir, Also: b.cfg.AlsoDirs, Directory: directory, Pools: b.pools[:n],
+		FS: b.cfg.FS, Dir: b.cfg.DataDir, Also: b.cfg.AlsoDirs, Directory: directory.storage, Pools: b.pools[:n],
 		Durability: b.cfg.Durability,
 		JournalDir: b.cfg.JournalDir, JournalFile: b.cfg.JournalFile, JournalMax: b.cfg.JournalMaxBytes / int64(n),
 		CacheBytes: b.cfg.CacheBytes / int64(n), Log: b.cfg.Log, Now: b.cfg.Clock.Now, ColdRate: b.cfg.ColdRate,

@@ -26,7 +26,7 @@ func (c *Core) runtimeOf(topic string, machine coord.Machine) *coord.Runtime {
 		Topic: topic, AppendTimeout: time.Duration(c.cfg.Groups.CommitTimeoutMs) * time.Millisecond,
 		Codec: batch.Codec(c.cfg.Groups.Codec), SnapshotEach: c.cfg.snapshotEach,
 		Ordered: topic == admin.TransactionsTopic && c.others == nil, Whole: topic == admin.SharesTopic,
-		FS: c.cfg.FS, Dir: c.cfg.DataDir, Directory: c.directory, Log: c.log,
+		FS: c.cfg.FS, Dir: c.cfg.DataDir, Directory: c.directory.storage, Log: c.log,
 	}, services{c}, machine)
 }
 

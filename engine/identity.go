@@ -23,9 +23,17 @@ import (
 // ErrOtherCluster: the data directory belongs to another cluster than the one asked for.
 var ErrOtherCluster = errors.New("another cluster's data")
 
+// directoryIDs are those of a data directory.
+type directoryIDs struct {
+	public [16]byte // directory.id: DescribeQuorum tells it
+	// storage.id is in its files, and no client is told it. Records lie in the journal as they came, and a start looks
+	// for commits at every block: who knew it could forge one. Directories of earlier versions have only the first.
+	storage [16]byte
+}
+
 // identity reads or writes every meta.properties, founds the cluster on first start, and
-// returns the first directory's id.
-func (b *Broker) identity() (dir [16]byte, err error) {
+// returns the first directory's ids.
+func (b *Broker) identity() (dir directoryIDs, err error) {
 	if dir, err = b.firstIdentity(); err != nil {
 		return dir, err
 	}
@@ -83,7 +91,7 @@ func (b *Broker) mustBeOurs(dir string, have map[string]string, cluster string) 
 	return nil
 }
 
-func (b *Broker) firstIdentity() (dir [16]byte, err error) {
+func (b *Broker) firstIdentity() (dir directoryIDs, err error) {
 	name := filepath.Join(b.cfg.DataDir, "meta.properties")
 	have, err := b.readIdentity(name)
 	if err != nil {
@@ -100,11 +108,13 @@ func (b *Broker) firstIdentity() (dir [16]byte, err error) {
 	if err := b.mustBeOurs(b.cfg.DataDir, have, cluster); err != nil {
 		return dir, err
 	}
-	id, err := protocol.ParseTopicID(have["directory.id"])
-	if err != nil {
+	if dir.public, err = protocol.ParseTopicID(have["directory.id"]); err != nil {
 		return dir, fmt.Errorf("engine: %s: directory.id: %w", name, err)
 	}
-	return id, nil
+	if dir.storage, err = protocol.ParseTopicID(cmp.Or(have["storage.id"], have["directory.id"])); err != nil {
+		return dir, fmt.Errorf("engine: %s: storage.id is no id", name)
+	}
+	return dir, nil
 }
 
 func (b *Broker) readIdentity(name string) (map[string]string, error) {
@@ -129,7 +139,7 @@ func (b *Broker) readIdentity(name string) (map[string]string, error) {
 
 // found makes a new identity. The cluster is agreed on first: a crash in between leaves
 // a cluster without meta.properties, which the next start completes.
-func (b *Broker) found(name, cluster string) (dir [16]byte, err error) {
+func (b *Broker) found(name, cluster string) (dir directoryIDs, err error) {
 	if entries, err := b.cfg.FS.List(filepath.Join(b.cfg.DataDir, "journal")); err == nil && len(entries) > 0 {
 		return dir, fmt.Errorf("engine: %s has journals but no meta.properties", b.cfg.DataDir)
 	}
@@ -146,14 +156,19 @@ func (b *Broker) found(name, cluster string) (dir [16]byte, err error) {
 	return b.writeIdentity(name, cluster, self.Directory)
 }
 
-// writeIdentity gives a directory an id of its own, unless it has one.
-func (b *Broker) writeIdentity(name, cluster string, dir [16]byte) ([16]byte, error) {
-	if dir == [16]byte{} {
-		_, _ = rand.Read(dir[:]) // never fails, says its documentation
+// writeIdentity gives a directory its ids, the public one unless it has that.
+func (b *Broker) writeIdentity(name, cluster string, public [16]byte) (dir directoryIDs, err error) {
+	if dir.public = public; public == [16]byte{} {
+		_, _ = rand.Read(dir.public[:]) // never fails, says its documentation
 	}
-	text := fmt.Sprintf("version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n",
-		cluster, b.cfg.NodeID, protocol.TopicID(dir))
-	return dir, b.cfg.FS.WriteFile(name, []byte(text))
+	_, _ = rand.Read(dir.storage[:])
+	return dir, b.cfg.FS.WriteFile(name, MetaProperties(cluster, b.cfg.NodeID, dir.public, dir.storage))
+}
+
+// MetaProperties is the text of that file. No client may learn the id that storage's files have.
+func MetaProperties(cluster string, node protocol.NodeID, directory, storage [16]byte) []byte {
+	return fmt.Appendf(nil, "version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\nstorage.id=%s\n",
+		cluster, node, protocol.TopicID(directory), protocol.TopicID(storage))
 }
 
 // newID is a random id in Kafka's form: 22 characters, no leading dash.

@@ -190,7 +190,7 @@ func (s services) Members(then func(raftmeta.Members, error)) {
 	if c.others == nil {
 		index := c.topics.image.Index()
 		then(raftmeta.Members{Leader: c.cfg.NodeID, Term: 1, Committed: index, List: []raftmeta.Server{{
-			Node: c.cfg.NodeID, Identity: raftmeta.Identity{Directory: c.directory}, Votes: true,
+			Node: c.cfg.NodeID, Identity: raftmeta.Identity{Directory: c.directory.public}, Votes: true,
 			End: int64(index) + 1, Heard: c.now.Wall, CaughtUp: c.now.Wall}}}, nil)
 		return
 	}

@@ -66,7 +66,7 @@ type cluster struct {
 	cfg       *Config
 	topics    topicTable
 	configs   *configdef.Resolver
-	directory [16]byte // directory.id
+	directory directoryIDs
 }
 
 // topicTable is the topics as one core sees them: the image, joined with storage.

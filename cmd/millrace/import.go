@@ -14,6 +14,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/engine"
 	"millrace/engine/admin"
 	"millrace/internal/cli"
 	"millrace/internal/kafkadir"
@@ -79,17 +80,17 @@ func (i *importer) run(context.Context) error {
 	if err := i.copy.Run(i.src); err != nil {
 		return err
 	}
-	var id [16]byte
-	_, _ = rand.Read(id[:]) // never fails, says its documentation
-	if err := i.copy.Found(id); err != nil {
+	var directory, storage [16]byte
+	_, _ = rand.Read(directory[:]) // never fails, says its documentation
+	_, _ = rand.Read(storage[:])
+	if err := i.copy.Found(storage); err != nil {
 		return err
 	}
 	if err := i.agree(); err != nil {
 		return err
 	}
-	text := fmt.Sprintf("version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n", i.src.Cluster, i.node,
-		protocol.TopicID(id))
-	if err := vfs.OS().WriteFile(filepath.Join(i.to, "meta.properties"), []byte(text)); err != nil {
+	text := engine.MetaProperties(i.src.Cluster, i.node, directory, storage)
+	if err := vfs.OS().WriteFile(filepath.Join(i.to, "meta.properties"), text); err != nil {
 		return err
 	}
 	i.report()
@@ -144,7 +145,9 @@ func (i *importer) agree() error {
 	// New batches must have a later leader epoch than the old ones, and new producers
 	// other ids.
 	for range i.copy.Epoch + 1 {
-		commands = append(commands, raftmeta.RegisterBroker{ID: i.node, NewEpochs: true})
+		start := raftmeta.RegisterBroker{ID: i.node, NewEpochs: true}
+		_, _ = rand.Read(start.Incarnation[:]) // else it is the same start, told twice
+		commands = append(commands, start)
 	}
 	const block = 1 << 30
 	for left := max(i.copy.NextPID, i.src.NextPID); left > 0; left -= block {

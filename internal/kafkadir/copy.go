@@ -192,6 +192,7 @@ func (b *building) batch(v batch.View, pos int64) {
 	case v.IsControl():
 		if m, _, ends := producer.MarkerOf(v); ends {
 			b.l.Producers.EndTxn(m, b.c.Now)
+			b.c.Epoch = max(b.c.Epoch, m.Coordinator) // a leader epoch of __transaction_state
 		}
 	case v.ProducerID() >= 0 && v.BaseSequence() >= 0:
 		b.l.Producers.Note(producer.Of(v), b.c.Now)

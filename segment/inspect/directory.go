@@ -70,20 +70,22 @@ func (t *Tool) directory(dir string) {
 func (s *survey) properties() {
 	name := filepath.Join(s.dir, "meta.properties")
 	b := s.t.read(name)
-	id := ""
+	id, key := "", "directory.id" // of earlier versions
 	for line := range strings.Lines(string(b)) {
 		k, v, ok := strings.Cut(strings.TrimSpace(line), "=")
 		if !ok || strings.HasPrefix(k, "#") {
 			continue
 		}
-		s.names = append(s.names, k, v)
-		if k == "directory.id" {
-			id = v
+		if k == key || k == "storage.id" {
+			id, key = v, k
+		}
+		if k != "storage.id" { // reports are passed on
+			s.names = append(s.names, k, v)
 		}
 	}
 	var err error
 	if s.id, err = protocol.ParseTopicID(id); err != nil && b != nil {
-		s.t.bad(name, 0, "directory.id")
+		s.t.bad(name, 0, "%s", key)
 	}
 }
 

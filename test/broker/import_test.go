@@ -189,6 +189,7 @@ func TestImport(t *testing.T) {
 	t.Cleanup(k2.Kill)
 	topics := map[string]int32{"plain": 3, "txn": 1, "empty": 2}
 	newCluster(t, k2.Addr).produce("plain", 0, 50, 300)
+	transact(t, k2.Addr)
 	open := newCluster(t, k2.Addr, kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute))
 	must(t, open.cl.BeginTransaction())
 	open.produce("open", 0, 5, 100)
@@ -237,6 +238,21 @@ func takenOver(t *testing.T, dir string, topics map[string]int32, want served) {
 	verified(t, dir)
 	p = Start(t, dir, "--cores", "1")
 	servedBy(t, p.Addr, topics).same(t, now, "after a life here")
+	transact(t, p.Addr) // its marker must not be of an earlier coordinator than Kafka's
+}
+
+// transact commits one more transaction of the id tx, and waits until it can be read.
+func transact(t *testing.T, addr string) {
+	c, ctx := newCluster(t, addr, kgo.TransactionalID("tx")), within(t, time.Minute)
+	must(t, c.cl.BeginTransaction())
+	r, err := c.cl.ProduceSync(ctx, &kgo.Record{Topic: "txn"}).First()
+	must(t, errors.Join(err, c.cl.EndTransaction(ctx, kgo.TryCommit)))
+	for stable := int64(0); stable <= r.Offset; {
+		all, err := kadm.NewClient(c.cl).ListCommittedOffsets(ctx, "txn")
+		must(t, errors.Join(err, all.Error()))
+		o, _ := all.Lookup("txn", 0)
+		stable = o.Offset
+	}
 }
 
 // finished: a transaction that was open in Kafka is still open, and ends as one that was begun here.
