@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/engine/admin"
 	"millrace/engine/replica"
 	"millrace/internal/arena"
 	"millrace/protocol"
@@ -35,8 +36,11 @@ type modelPart struct {
 
 func (p *modelPart) String() string { return fmt.Sprintf("%s-%d", p.topic, p.tp.Partition) }
 
-// unseenEpoch is that of records which retention took in the turn that committed them.
+// unseenEpoch is that of records which were deleted in the turn that committed them.
 const unseenEpoch = -1
+
+// trimsItself says that this may happen: by retention.bytes, or when a share coordinator has no state left.
+func (p *modelPart) trimsItself() bool { return p.topic == "bulk" || p.topic == admin.SharesTopic }
 
 // hasEpoch says whether a replica may have a committed offset under that epoch.
 func (p *modelPart) hasEpoch(at int64, epoch int32) bool {
@@ -81,7 +85,7 @@ func (n *node) inspect() {
 		n.oneWriter(p, r, max(was.marks.End, m.Start), n.broker.Pools()[core])
 		c.check(m.High >= was.marks.High || !r.Leads() || was.epoch != r.Meta().LeaderEpoch,
 			"%v: High of node %d goes back in one epoch", p, n.id)
-		for r.Leads() && p.topic == "bulk" && int64(len(p.epochs)) < m.Start { // no other has retention.bytes
+		for r.Leads() && p.trimsItself() && int64(len(p.epochs)) < m.Start {
 			p.epochs = append(p.epochs, unseenEpoch)
 		}
 		for at := max(was.marks.High, m.Start); at < m.High && !p.unclean; at++ {
