@@ -242,7 +242,7 @@ func (rd *reader) faulted(r *reading, how *outcome) {
 	*how = rd.answer(r, protocol.KafkaStorageError)
 }
 
-// readAnew has the next reader of a segment ask the disk, which may do better. The page cache would have the same again.
+// readAnew has the next reader of a segment ask the disk, which may do better: the page cache has the same again.
 func (rd *reader) readAnew(g *seg) {
 	rd.forget(g)
 	rd.of(g).direct = true

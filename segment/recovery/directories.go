@@ -89,7 +89,12 @@ func (d *Directory) counts(e *dirEntry, t *Topic) bool {
 		return e.hasID
 	}
 	names, err := d.o.FS.List(e.path())
-	return err != nil || slices.ContainsFunc(names, partdir.OfSegment)
+	for _, name := range names {
+		if partdir.OfSegment(name) {
+			return true
+		}
+	}
+	return err != nil
 }
 
 // listDirs has no copies between data directories: those have taken their place, or are to be deleted.
