@@ -29,12 +29,15 @@ const (
 
 func TestReclaimUnderAnswer(t *testing.T) {
 	onEngines(t, func(t *testing.T, io string) {
-		m, args := planMutualTLS(t)
-		p, _ := withOldSegment(t, io, 1, waitingBatch, args...)
-		for name, dial := range map[string]func() net.Conn{
-			"plaintext": func() net.Conn { return p.Dial(t) },
-			"TLS":       func() net.Conn { return m.connect(t, m.ca.Issue("alice")) },
-		} {
+		for _, name := range []string{"plaintext", "TLS"} { // a broker each: after damage it leaves those pages alone
+			m, args := planMutualTLS(t)
+			p, _ := withOldSegment(t, io, 1, waitingBatch, args...)
+			dial := func() net.Conn {
+				if name == "TLS" {
+					return m.connect(t, m.ca.Issue("alice"))
+				}
+				return p.Dial(t)
+			}
 			finish := slowReader(t, dial(), 0)
 			rewrite(t, p, 0)
 			before := readByCore(t, p)
@@ -51,11 +54,11 @@ func TestReclaimUnderAnswer(t *testing.T) {
 			if protocol.Code(got.ErrorCode) != protocol.CorruptMessage {
 				t.Errorf("%s: the next reader gets error %d and %d bytes", name, got.ErrorCode, len(got.RecordBatches))
 			}
+			await(t, "the log says why a connection was closed", func() bool {
+				return strings.Contains(p.Log(), "does not give its records as they were")
+			})
 			rewrite(t, p, 1)
 		}
-		await(t, "the log says why a connection was closed", func() bool {
-			return strings.Contains(p.Log(), "does not give its records as they were")
-		})
 	})
 }
 
