@@ -149,18 +149,21 @@ func (s *Set) Shrink(limit int64) (least int64) {
 	return max(limit, min((needs+largeParts-1)/largeParts*inputParts, s.core.Pool.Budget()))
 }
 
-// budget is what shares are of.
-func (l *largeFrames) budget(s *Set) int64 { return cmp.Or(l.limit, s.core.Pool.Budget()) }
+// largeShare is what large frames may take of a budget.
+func largeShare(budget int64) int64 { return budget / inputParts * largeParts }
+
+// share is that of the budget as it is to be.
+func (l *largeFrames) share(s *Set) int64 { return largeShare(cmp.Or(l.limit, s.core.Pool.Budget())) }
 
 // fits: the eldest may have all that there is for large frames; the others leave room for
 // the largest. Who is in the middle of none may have what is ample.
 func (l *largeFrames) fits(s *Set, cn *Conn, more int64) bool {
-	most := l.budget(s) / inputParts * largeParts
+	most := l.share(s)
 	switch {
 	case !cn.large.listed:
 		return l.held+more <= most/2
 	case cn == l.first:
-		return l.held+more <= s.core.Pool.Budget()/inputParts*largeParts
+		return l.held+more <= largeShare(s.core.Pool.Budget())
 	}
 	eldest := int64(0)
 	if b := l.first.in.buf; b != nil && b.Mark == markLarge {
@@ -172,7 +175,7 @@ func (l *largeFrames) fits(s *Set, cn *Conn, more int64) bool {
 // ample says whether large frames have taken little of their share: then connections keep
 // their buffers, and get at once what they needed before.
 func (l *largeFrames) ample(s *Set) bool {
-	return !l.short && l.held <= l.budget(s)/inputParts*largeParts/2
+	return !l.short && l.held <= l.share(s)/2
 }
 
 // resume begins a turn's look at those that wait, in their order, as far as memory goes.

@@ -251,13 +251,19 @@ func TestWastedHandshakesAreSlowedDown(t *testing.T) {
 	expect("10.0.0.7", 12, 12, 12)
 }
 
-// Here the pages have rubbish but for the turn in which they were made resident.
-func TestPagesAreSealedWhenResident(t *testing.T) {
+// awaitsFetch has one client, whose Fetch is yet to be answered.
+func awaitsFetch(t *testing.T) (*secureWorld, *secureClient) {
 	w := newSecureWorld(t, 1<<30)
 	k := w.dial("User:a")
 	w.echo = false
 	k.Seal(request(protocol.Fetch, 7, "", 10))
 	w.settle(1 << 30)
+	return w, k
+}
+
+// Here the pages have rubbish but for the turn in which they were made resident.
+func TestPagesAreSealedWhenResident(t *testing.T) {
+	w, k := awaitsFetch(t)
 	want := bytes.Repeat([]byte("records"), 500_000)
 	pages, to := make([]byte, len(want)), w.asked[0].to
 	w.s.RespondPieces(w.s.Find(to), to, nil, Pieces{Vec: []netio.Vec{Piece(pages[:9]), Piece(pages[9:])},
@@ -279,11 +285,7 @@ func TestPagesAreSealedWhenResident(t *testing.T) {
 
 // close_notify does not go beside the bringing in of pages: the end of either would pass for that of both (I4).
 func TestHangUpWhilePagesAreBroughtIn(t *testing.T) {
-	w := newSecureWorld(t, 1<<30)
-	k := w.dial("User:a")
-	w.echo = false
-	k.Seal(request(protocol.Fetch, 7, "", 10))
-	w.settle(1 << 30)
+	w, k := awaitsFetch(t)
 	pages, to := make([]byte, 1<<20), w.asked[0].to
 	cn := w.s.Find(to)
 	w.s.RespondPieces(cn, to, nil, Pieces{Vec: []netio.Vec{Piece(pages)}, Size: len(pages), Windows: 1})

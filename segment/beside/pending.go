@@ -66,10 +66,10 @@ func (f *Files) AppendPending(b []byte) []byte {
 		}
 		b = le.AppendUint32(b, p.Sum)
 	}
-	return append(b, f.aborts.Bytes()[f.kept*index.AbortSize:]...)
+	return f.AppendAborts(b)
 }
 
-// AppendAborts appends what .txnindex of a sealed segment lacks to what is pending, oldest segment first.
+// AppendAborts appends what .txnindex lacks to what is pending. Sealed segments follow the active one, oldest first.
 func (f *Files) AppendAborts(b []byte) []byte {
 	lacking := f.aborts.Bytes()[f.kept*index.AbortSize:]
 	if len(b) == 0 && len(lacking) > 0 {
