@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
 // damage is what was done to a copy.
@@ -20,6 +22,9 @@ type damage struct {
 }
 
 func (d damage) String() string { return fmt.Sprintf("%s: %s: %s", d.kind, d.file, d.what) }
+
+// ofSegments is how the kinds of a segment's files begin.
+const ofSegments = "segment"
 
 // kindOf sorts the files of a data directory.
 func kindOf(name string) string {
@@ -43,7 +48,7 @@ func kindOf(name string) string {
 	case base == "partition.metadata":
 		return "partition.metadata"
 	case strings.HasPrefix(name, "log/"):
-		return "segment " + filepath.Ext(base)
+		return ofSegments + " " + filepath.Ext(base)
 	default:
 		return "other"
 	}
@@ -67,7 +72,8 @@ func files(dir string) (map[string][]string, error) {
 
 var errNothing = errors.New("no file to damage")
 
-// strike damages one file of dir, as rng says.
+// strike damages one file of dir whose kind begins with only, as rng says. It works in place: a broker may have the
+// file open.
 func strike(rng *rand.Rand, dir, only string) (damage, error) {
 	all, err := files(dir)
 	if err != nil {
@@ -75,7 +81,7 @@ func strike(rng *rand.Rand, dir, only string) (damage, error) {
 	}
 	kinds := make([]string, 0, len(all))
 	for k := range all {
-		if only == "" || k == only {
+		if strings.HasPrefix(k, only) {
 			kinds = append(kinds, k)
 		}
 	}
@@ -107,15 +113,32 @@ func strike(rng *rand.Rand, dir, only string) (damage, error) {
 	if n >= 90 {
 		flips = 2 + rng.IntN(3)
 	}
+	f, err := os.OpenFile(name, os.O_WRONLY, 0)
+	if err != nil {
+		return d, err
+	}
 	var words []string
 	for range flips {
 		at := byteOf(rng, d.kind, b)
 		bit := rng.IntN(8)
 		b[at] ^= 1 << bit
 		words = append(words, fmt.Sprintf("bit %d of byte %d", bit, at))
+		err = errors.Join(err, renewPage(f, b, at))
 	}
 	d.what = strings.Join(words, ", ")
-	return d, os.WriteFile(name, b, 0o644)
+	return d, errors.Join(err, f.Close())
+}
+
+// renewPage has the page of b in which a byte lies come anew, as from a medium: the kernel gives up the one that it has.
+// To write into that would be a fault of memory, which a broker that has checked the page need not see.
+func renewPage(f *os.File, b []byte, at int) error {
+	size := os.Getpagesize()
+	from := at - at%size
+	err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, int64(from), int64(size))
+	if err == nil {
+		_, err = f.WriteAt(b[from:min(from+size, len(b))], int64(from))
+	}
+	return err
 }
 
 // byteOf draws a byte: mostly where something is written, and often in a batch's header.

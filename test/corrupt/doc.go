@@ -6,6 +6,8 @@
 // groups, transactions, rolled segments; stopped cleanly, killed, killed again) and reads each once, over
 // the wire, into a picture. A round copies one of them, damages one file (a flipped bit,
 // several, a cut, a loss), starts the program on the copy and reads everything again.
+// One round in four does the damage to a segment under a running broker instead, which then
+// appends to every log and is read, stopped or killed, started and read again.
 //
 // Outcomes of a round:
 //

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 type options struct {
 	rounds  int
 	only    int
+	live    int
 	seed    uint64
 	bin     string
 	dir     string
@@ -31,10 +33,11 @@ func main() {
 	var o options
 	flag.IntVar(&o.rounds, "n", 100, "how many damages")
 	flag.IntVar(&o.only, "only", -1, "only the round with this number")
+	flag.IntVar(&o.live, "live", 4, "one round in so many damages a segment under a running broker; 0: none")
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().UnixNano())%1e9, "decides what is damaged")
 	flag.StringVar(&o.bin, "bin", "", "program to test; built when empty")
 	flag.StringVar(&o.dir, "dir", "", "where to put scratch data; memory, or a temporary directory, when empty")
-	flag.StringVar(&o.kind, "kind", "", "damage only files of this kind")
+	flag.StringVar(&o.kind, "kind", "", "damage only files whose kind begins so")
 	flag.BoolVar(&o.keep, "keep", false, "keep what WRONG rounds leave")
 	flag.BoolVar(&o.verbose, "v", false, "a line for every round")
 	flag.Parse()
@@ -90,6 +93,7 @@ func execute(ctx context.Context, o *options) (wrong int, err error) {
 		r := round{
 			o: o, number: i, rng: rand.New(rand.NewPCG(o.seed, uint64(i))),
 			dir: filepath.Join(scratch, fmt.Sprintf("round-%d", i)), bin: o.bin,
+			live: o.live > 0 && i%o.live == o.live-1 && (o.kind == "" || strings.HasPrefix(o.kind, ofSegments)),
 		}
 		from := time.Now()
 		r.run(states)

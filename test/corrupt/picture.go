@@ -50,9 +50,14 @@ type reader struct {
 	ids   map[string][16]byte
 }
 
+// dial makes a client that asks once.
+func dial(addr string) (*kgo.Client, error) {
+	return kgo.NewClient(kgo.SeedBrokers(addr), kgo.MaxVersions(kversion.V3_1_0()), kgo.RequestRetries(0))
+}
+
 // read makes a picture of what a broker serves.
 func read(addr string, groups []string, known *picture) (*picture, error) {
-	c, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.MaxVersions(kversion.V3_1_0()), kgo.RequestRetries(0))
+	c, err := dial(addr)
 	if err != nil {
 		return nil, err
 	}

@@ -21,8 +21,10 @@ type round struct {
 	rng    *rand.Rand
 	dir    string
 	bin    string
+	live   bool // the damage is done under a running broker
 
 	state   *state
+	added   map[place]int64 // offsets of the records that were acknowledged since the picture
 	damage  damage
 	outcome outcome
 	words   string
@@ -39,8 +41,12 @@ func (r *round) run(states []*state) {
 		return
 	}
 	var err error
-	if r.damage, err = strike(r.rng, r.dir, r.o.kind); err != nil {
-		r.end(harmless, "%v", err)
+	if r.live {
+		if !r.strikeLive() {
+			return
+		}
+	} else if r.damage, err = strike(r.rng, r.dir, r.o.kind); err != nil {
+		r.undamaged(err)
 		return
 	}
 	seen := r.dump()
@@ -63,11 +69,19 @@ func (r *round) run(states []*state) {
 		r.damage.kind != "raft" && r.damage.kind != "meta.properties" && r.damage.kind != "partition.metadata" {
 		r.end(wrongOutcome, "millrace dump --verify sees no damage: %s: %s", r.outcome, r.words)
 	}
-	if r.outcome == wrongOutcome {
+	r.keepLog(p)
+}
+
+// undamaged ends a round whose damage could not be done.
+func (r *round) undamaged(err error) {
+	if r.end(wrongOutcome, "no damage: %v", err); errors.Is(err, errNothing) {
+		r.outcome = harmless
+	}
+}
+
+func (r *round) keepLog(p *process.Broker) {
+	if r.outcome == wrongOutcome && r.o.keep {
 		_ = os.WriteFile(r.dir+".log", []byte(p.Log()), 0o644)
-		if !r.o.keep {
-			_ = os.Remove(r.dir + ".log")
-		}
 	}
 }
 
@@ -129,7 +143,9 @@ func (r *round) judge(p *process.Broker) {
 		r.end(wrongOutcome, "%v", err)
 		return
 	}
+	lost := r.takeAdded(got)
 	d := compare(r.state.picture, got)
+	d.short = append(d.short, lost...)
 	word := said.FindString(log)
 	switch {
 	case len(d.wrong) > 0:
