@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/internal/clock"
+	"millrace/internal/pattern"
 	"millrace/protocol"
 )
 
@@ -43,7 +44,7 @@ type Filter struct {
 }
 
 // NewFilter reads a request once for all cores. The code is INVALID_REGULAR_EXPRESSION for a pattern
-// that RE2 does not take.
+// that RE2 does not take, or that is too large.
 func NewFilter(req *kmsg.ListTransactionsRequest) (f Filter, code protocol.Code) {
 	f.producers, f.longer = slices.Sorted(slices.Values(req.ProducerIDFilters)), req.DurationFilterMillis
 	for _, name := range req.StateFilters {
@@ -56,11 +57,10 @@ func NewFilter(req *kmsg.ListTransactionsRequest) (f Filter, code protocol.Code)
 		}
 	}
 	if p := req.TransactionalIDPattern; p != nil && *p != "" {
-		re, err := regexp.Compile(*p)
+		re, err := pattern.Whole(*p)
 		if err != nil {
 			return f, protocol.InvalidRegularExpression
 		}
-		re.Longest() // so that what can match the whole id does
 		f.ids = re
 	}
 	return f, protocol.None
@@ -68,11 +68,7 @@ func NewFilter(req *kmsg.ListTransactionsRequest) (f Filter, code protocol.Code)
 
 // named says whether the pattern matches the whole id.
 func (f *Filter) named(id string) bool {
-	if f.ids == nil {
-		return true
-	}
-	at := f.ids.FindStringIndex(id)
-	return at != nil && at[0] == 0 && at[1] == len(id)
+	return f.ids == nil || f.ids.MatchString(id)
 }
 
 func (f *Filter) passes(t *transaction, now int64) bool {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"millrace/internal/mutant"
+	"millrace/internal/pattern"
 	"millrace/protocol"
 	"millrace/raftmeta"
 )
@@ -178,13 +179,12 @@ func offsetReset(v string) string {
 // matcher says whether one item of match is FIELD=PATTERN. A pattern may be of a kind that
 // only Java knows.
 func matcher(item string) bool {
-	field, pattern, _ := strings.Cut(item, "=")
-	pattern = strings.TrimSpace(pattern)
-	if !slices.Contains(matchers, strings.TrimSpace(field)) || pattern == "" ||
-		strings.Contains(pattern, "=") {
+	field, expr, _ := strings.Cut(item, "=")
+	expr = strings.TrimSpace(expr)
+	if !slices.Contains(matchers, strings.TrimSpace(field)) || expr == "" || strings.Contains(expr, "=") {
 		return false
 	}
-	_, err := regexp.Compile(pattern)
+	err := pattern.Check(expr)
 	var why *syntax.Error
 	return err == nil || errors.As(err, &why) && why.Code == syntax.ErrInvalidPerlOp
 }

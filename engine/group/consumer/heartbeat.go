@@ -284,7 +284,7 @@ func (t *Turn) beat(c Client, id string, wants *record.Member, has *owned) {
 		t.set(record.KindMember, id, own(wants))
 	}
 	named := !slices.Equal(was.Topics, wants.Topics)
-	matched := t.regexChanged(c, was.Regex, wants.Regex)
+	matched := t.regexChanged(c, was.Regex, wants)
 	t.follow(named || matched)
 	t.retarget()
 	t.reconcile(g.members[id], has, named || was.Regex != wants.Regex)

@@ -1,11 +1,11 @@
 package consumer
 
 import (
-	"regexp"
 	"slices"
 
 	"millrace/engine/group/record"
 	"millrace/internal/clock"
+	"millrace/internal/pattern"
 	"millrace/protocol"
 )
 
@@ -24,7 +24,7 @@ func checkRegex(regex string) protocol.Code {
 	if regex == "" {
 		return protocol.None
 	}
-	if _, err := regexp.Compile(regex); err != nil {
+	if pattern.Check(regex) != nil {
 		return protocol.InvalidRegularExpression
 	}
 	return protocol.None
@@ -33,13 +33,16 @@ func checkRegex(regex string) protocol.Code {
 // regexChanged sees to the regexes of the group when a member may have changed its own, and says
 // whether that changes what is subscribed to already. What is still to be matched raises the group
 // epoch later, once.
-func (t *Turn) regexChanged(c Client, was, wants string) (changed bool) {
+func (t *Turn) regexChanged(c Client, was string, wants *record.Member) (changed bool) {
 	g := t.g
-	if was != wants {
+	if was != wants.Regex {
 		if was != "" && g.patterns[was] == 0 {
 			t.drop(record.KindRegex, was)
 		}
-		changed = wants == "" || g.regexes[wants] != nil
+		changed = wants.Regex == "" || g.regexes[wants.Regex] != nil
+	}
+	if wants.Classic != nil { // its join does not say which topics it may know of
+		return changed
 	}
 	if len(g.patterns) == 0 || g.matching != nil || g.matched > 0 && clock.Within(t.Now, g.matched, matchPause+1) {
 		return changed
@@ -58,7 +61,7 @@ func (t *Turn) regexChanged(c Client, was, wants string) (changed bool) {
 func (r *MatchJob) Run() map[string]*record.Regex {
 	found := make(map[string]*record.Regex, len(r.regexes))
 	for _, regex := range r.regexes {
-		whole, err := regexp.Compile("^(?:" + regex + ")$")
+		whole, err := pattern.Whole(regex)
 		if err != nil {
 			continue // it was checked before it was stored
 		}

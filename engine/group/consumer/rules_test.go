@@ -352,3 +352,24 @@ func TestHelpersAreOvertaken(t *testing.T) {
 		t.Errorf("%d and %d partitions", b, c)
 	}
 }
+
+// A JoinGroup does not tell what its client may describe: regexes wait for the next heartbeat.
+func TestClassicJoinMatchesNothing(t *testing.T) {
+	s := newStage(t)
+	s.send(beat("a", Join, func(r *request) { r.SubscribedTopicRegex = new(".*") }))
+	s.helpers()
+	s.now += 11_000
+	s.topic("secret", 1)
+	join := kmsg.NewPtrJoinGroupRequest()
+	join.Version, join.ProtocolType, join.SessionTimeoutMillis = 3, ProtocolType, 10_000
+	join.Protocols = []kmsg.JoinGroupRequestProtocol{
+		{Name: "range", Metadata: (&kmsg.ConsumerMemberMetadata{Topics: []string{"t"}}).AppendTo(nil)}}
+	s.turn(false, func(turn *Turn) {
+		if resp := turn.JoinClassic(Client{}, join); resp.ErrorCode != 0 {
+			t.Fatal(protocol.Code(resp.ErrorCode))
+		}
+	})
+	if s.helpers(); s.g.Subscribes("secret") {
+		t.Error("it was matched with the rights of nobody")
+	}
+}
