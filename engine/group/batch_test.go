@@ -143,3 +143,47 @@ func TestTargetsInParts(t *testing.T) {
 		}
 	}
 }
+
+// Groups whose tombstones are refused wait for the next round of retention.
+func TestRefusedExpiryWaits(t *testing.T) {
+	o := Defaults()
+	o.OffsetsRetention = time.Minute
+	s := newStage(t, o)
+	for i, n := 0, 0; n <= expireGroups; i++ {
+		if name := fmt.Sprint("g", i); homeOf(name) == 0 {
+			s.run("commit at=t-0:1 group=" + name)
+			n++
+		}
+	}
+	s.to(s.now.Mono.Add(o.RetentionCheck + time.Hour))
+	s.c.Expire(s.now, &s.out)
+	if len(s.out.Appends) == 0 {
+		t.Fatal("nothing expires")
+	}
+	for _, a := range s.out.Appends {
+		s.c.Appended(s.now, a.Ticket, protocol.NotEnoughReplicas, &s.out)
+	}
+	s.out = Effects{}
+	s.to(s.now.Mono.Add(time.Second))
+	if s.c.Expire(s.now, &s.out); len(s.out.Appends) > 0 {
+		t.Error("it is tried again at once")
+	}
+}
+
+// A group whose classic form does not fit a batch stays a consumer group, and its last native member can leave.
+func TestDowngradeThatDoesNotFit(t *testing.T) {
+	s, _ := small(t)
+	s.topics["t"] = topicRow{protocol.TopicID{1}, 4}
+	s.run("hb native join")
+	for i := range 6 {
+		s.run(fmt.Sprintf("join m%d v=3", i))
+	}
+	s.run("hb native leave")
+	if got := s.lines[len(s.lines)-1]; got != "native hb: NONE epoch=-1" {
+		t.Error(got)
+	}
+	s.run("restart")
+	if n := s.c.consumersOf("g").count(); n != 6 {
+		t.Errorf("%d members", n)
+	}
+}

@@ -69,12 +69,12 @@ func (g *group) weighed() int {
 	for topic, slots := range g.offsets.topics {
 		offsets += topicCost + len(topic)
 		for _, s := range slots.all {
-			offsets += slotCost + len(s.metadata)
+			offsets += slotCost + keyCost(g.name) + len(s.metadata)
 		}
 	}
 	for _, list := range g.offsets.pending {
 		for _, x := range list {
-			offsets += pendingOffsetCost + len(x.commit.metadata)
+			offsets += pendingOffsetCost + keyCost(g.name) + len(x.commit.metadata)
 		}
 	}
 	n := groupCost + len(g.name)

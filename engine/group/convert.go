@@ -109,11 +109,19 @@ func (s *consumers) downgrade(epoch int32) {
 		r.Assignment = s.now.Bytes(m, m.Holds())
 		v.Members = append(v.Members, r)
 	}
+	var all []Record
 	for _, k := range s.group.Keys() {
-		s.add(Record{Key: k.AppendTo(nil)})
+		all = append(all, Record{Key: k.AppendTo(nil)})
 	}
-	s.becomes = v.AppendTo(nil)
-	s.add(Record{Key: groupKey(s.g.name), Value: s.becomes})
+	becomes := v.AppendTo(nil)
+	all = append(all, Record{Key: groupKey(s.g.name), Value: becomes})
+	if chunk(all, c.o.BatchMax()-s.size) < len(all) {
+		return // it stays a consumer group: else the member that goes could never be removed
+	}
+	s.becomes = becomes
+	for _, r := range all {
+		s.add(r)
+	}
 }
 
 // common is a protocol that all members support.

@@ -121,7 +121,7 @@ func (c *Coordinator) refuseJoin(j *joining, id string, code protocol.Code) {
 
 // dissolve undoes a new group whose first record could not be stored.
 func (g *group) dissolve(code protocol.Code) {
-	if g.dead || g.generation > 0 || len(g.offsets.topics) > 0 {
+	if g.dead || g.generation > 0 || !g.offsets.none() {
 		return
 	}
 	for g.first != nil {

@@ -23,6 +23,10 @@ const (
 	pendingShare = 16
 )
 
+// keyCost is what a group's name adds to the cost of each of its offsets: snapshots and deletions hold it once for
+// each. Names as people give them count for nothing.
+func keyCost(name string) int { return max(len(name)-100, 0) }
+
 // Memory is what groups hold, by estimate, and what they may hold.
 func (c *Coordinator) Memory() (held, most int64) { return int64(c.bytes), int64(c.o.Memory) }
 
@@ -99,15 +103,16 @@ func (g *group) spareCommit(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetComm
 			if resp.Topics[i].Partitions[j].ErrorCode != 0 {
 				continue
 			}
+			size := 0
 			if p.Metadata != nil {
-				n += len(*p.Metadata)
+				size = len(*p.Metadata)
 			}
 			if s := slots.at(p.Partition); pending {
-				n += pendingOffsetCost
+				n += size + pendingOffsetCost + g.offsets.key
 			} else if s != nil {
-				n -= len(s.metadata)
+				n += max(size-len(s.metadata), 0) // no credit: a request can name a partition again and again
 			} else {
-				n += slotCost
+				n += size + slotCost + g.offsets.key
 			}
 		}
 	}

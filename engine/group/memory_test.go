@@ -142,3 +142,36 @@ func heapBytes() int {
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc)
 }
+
+// A snapshot holds the name of a group once for each of its offsets.
+func TestLongNamesAreCharged(t *testing.T) {
+	s := newStage(t, Defaults())
+	s.run("commit at=t-0:1,t-1:1,t-2:1 group=" + strings.Repeat("g", 30_000))
+	keys := 0
+	for _, r := range s.log {
+		keys += len(r.Key)
+	}
+	if keys < 90_000 || s.c.bytes < keys {
+		t.Errorf("%d bytes are charged for keys of %d", s.c.bytes, keys)
+	}
+}
+
+// What a partition gives back is not earned again by naming it again.
+func TestNoCreditForRepetition(t *testing.T) {
+	s := newStage(t, Defaults())
+	s.topics["t"] = topicRow{s.topics["t"].id, 100}
+	s.run("commit at=t-0:1 metadata=2000")
+	s.c.o.Memory = s.c.bytes + 10_000
+	r := kmsg.NewPtrOffsetCommitRequest()
+	r.Version, r.Group, r.Generation = 8, "g", -1
+	r.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t"}}
+	for n := range int32(50) {
+		r.Topics[0].Partitions = append(r.Topics[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{},
+			kmsg.OffsetCommitRequestTopicPartition{Partition: n + 1, Metadata: kmsg.StringPtr(strings.Repeat("m", 3000))})
+	}
+	s.c.Commit(s.now, s.ask("commit"), r, new(kmsg.OffsetCommitResponse), &s.out)
+	s.settle()
+	if s.c.bytes > s.c.o.Memory {
+		t.Errorf("%d bytes of %d are held", s.c.bytes, s.c.o.Memory)
+	}
+}

@@ -51,7 +51,7 @@ func (o *offsetStore) suspend(topic string, partition int32, producer int64, c c
 	}
 	n, at := &pendingOffset{producer: producer, commit: c}, place{topic, partition}
 	o.pending[at] = append(o.pending[at], n)
-	o.charge(pendingOffsetCost + len(c.metadata))
+	o.charge(pendingOffsetCost + o.key + len(c.metadata))
 	return change{in: o, topic: topic, partition: partition, pending: n}
 }
 
@@ -95,7 +95,7 @@ func (o *offsetStore) lift(at place, away func(n *pendingOffset) bool) {
 	kept := slices.DeleteFunc(o.pending[at], func(n *pendingOffset) bool {
 		gone := away(n)
 		if gone {
-			o.charge(-pendingOffsetCost - len(n.commit.metadata))
+			o.charge(-pendingOffsetCost - o.key - len(n.commit.metadata))
 		}
 		return gone
 	})

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -178,4 +179,18 @@ func copyOf(records []Record) (kept []Record) {
 		kept = append(kept, Record{Key: slices.Clone(r.Key), Value: slices.Clone(r.Value)})
 	}
 	return kept
+}
+
+// A group whose first record is refused stays for the offsets that a transaction has in it.
+func TestRefusedGroupKeepsPendingOffsets(t *testing.T) {
+	l := newLedger(t)
+	l.run("hold")
+	l.run("join a v=3")
+	l.commitIn(7, 0, 5)
+	l.c.Appended(l.now, l.onWay[0].Ticket, protocol.RequestTimedOut, &l.out)
+	l.end(7, true)
+	l.durable(len(l.flow))
+	if got := l.offsets("g"); !strings.Contains(got, "t-0@5") {
+		t.Error("committed:", got)
+	}
 }

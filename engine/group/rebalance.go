@@ -2,6 +2,7 @@ package group
 
 import (
 	"log/slog"
+	"time"
 
 	"millrace/protocol"
 )
@@ -78,8 +79,9 @@ func (g *group) complete() *batch {
 		m = next
 	}
 	if len(g.members) > 0 && !g.electJoined() {
-		// Only static members are left and none came: they have until their sessions end.
-		g.c.arm(&g.joinTimer, g.rebalanceTimeout())
+		// Only static members are left and none came: they have until their sessions end. Time must pass for that,
+		// whatever rebalance timeout they have named.
+		g.c.arm(&g.joinTimer, max(g.rebalanceTimeout(), time.Second))
 		return nil
 	}
 	g.nextGeneration()

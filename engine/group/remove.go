@@ -143,11 +143,11 @@ func (c *Coordinator) DeleteOffsets(now clock.Now, tok Token, req *kmsg.OffsetDe
 		return
 	}
 	var r removal
+	chosen := map[place]bool{}
 	for _, asked := range req.Topics {
 		t := kmsg.NewOffsetDeleteResponseTopic()
 		t.Topic = asked.Topic
 		_, partitions, known := c.o.Topics.ByName(asked.Topic)
-		chosen := make(map[int32]bool, len(asked.Partitions))
 		for _, ap := range asked.Partitions {
 			to := kmsg.NewOffsetDeleteResponseTopicPartition()
 			to.Partition = ap.Partition
@@ -157,15 +157,15 @@ func (c *Coordinator) DeleteOffsets(now clock.Now, tok Token, req *kmsg.OffsetDe
 			case g.subscribes(asked.Topic):
 				to.ErrorCode = int16(protocol.GroupSubscribedToTopic)
 			default:
-				chosen[ap.Partition] = true
+				chosen[place{asked.Topic, ap.Partition}] = true
 			}
 			t.Partitions = append(t.Partitions, to)
 		}
-		these := func(topic string, n int32, _ *slot) bool { return topic == asked.Topic && chosen[n] }
-		r.pending(g, these)
-		r.offsets(g, these)
 		resp.Topics = append(resp.Topics, t)
 	}
+	these := func(topic string, n int32, _ *slot) bool { return chosen[place{topic, n}] }
+	r.pending(g, these)
+	r.offsets(g, these)
 	if len(r.records) == 0 {
 		c.reply(tok, &resp)
 		return
@@ -246,14 +246,23 @@ func (p *partition) expireNow(c *Coordinator) {
 		p.cursor++
 	}
 	if len(r.records) > 0 {
-		r.write(c, p, func(protocol.Code) {})
+		r.write(c, p, func(code protocol.Code) {
+			if code != protocol.None && !p.gone {
+				p.endExpiry(c) // the groups are back in the list, and the round would never be through
+			}
+		})
 	}
 	if p.cursor >= len(p.list) {
-		p.cursor = 0
-		c.arm(&p.expiry, c.o.RetentionCheck)
+		p.endExpiry(c)
 		return
 	}
 	c.arm(&p.expiry, 1) // the rest in the next turn
+}
+
+// endExpiry ends a round of offset retention.
+func (p *partition) endExpiry(c *Coordinator) {
+	p.cursor = 0
+	c.arm(&p.expiry, c.o.RetentionCheck)
 }
 
 // expireOffsets removes the offsets that expired, and says whether the group can go with them.

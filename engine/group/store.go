@@ -15,6 +15,7 @@ type offsetStore struct {
 	// pending are offsets of open transactions, by the order of their records in the log.
 	pending map[place][]*pendingOffset
 	bytes   int  // held, by estimate
+	key     int  // keyCost of the name
 	dead    bool // as its group is
 }
 
@@ -67,7 +68,7 @@ func (o *offsetStore) at(t *slots, partition int32) *slot {
 	if s := t.at(partition); s != nil {
 		return s
 	}
-	o.charge(slotCost)
+	o.charge(slotCost + o.key)
 	return t.add(partition)
 }
 
@@ -106,7 +107,7 @@ func (ch *change) apply(code protocol.Code) {
 	s.wanted = s.stored
 	if !s.stored {
 		o.topics[ch.topic].remove(ch.partition)
-		o.charge(-slotCost)
+		o.charge(-slotCost - o.key)
 		if o.topics[ch.topic].count == 0 {
 			delete(o.topics, ch.topic)
 			o.charge(-topicCost - len(ch.topic))

@@ -83,15 +83,14 @@ func (a Assignment) Union(b Assignment) Assignment {
 func Normalize(list []TopicPartitions) Assignment {
 	slices.SortStableFunc(list, func(x, y TopicPartitions) int { return Compare(x.Topic, y.Topic) })
 	set := list[:0]
-	for _, t := range list {
-		if len(t.Partitions) == 0 {
-			continue
+	for i := 0; i < len(list); {
+		topic, all := list[i].Topic, slices.Clip(list[i].Partitions) // so that what is appended goes to a copy
+		for i++; i < len(list) && list[i].Topic == topic; i++ {
+			all = append(all, list[i].Partitions...)
 		}
-		if last := len(set) - 1; last >= 0 && set[last].Topic == t.Topic {
-			set[last].Partitions = ascending(slices.Concat(set[last].Partitions, t.Partitions))
-			continue
+		if len(all) > 0 {
+			set = append(set, TopicPartitions{topic, ascending(all)})
 		}
-		set = append(set, TopicPartitions{t.Topic, ascending(t.Partitions)})
 	}
 	return Assignment(set)
 }

@@ -1,6 +1,9 @@
 package streams
 
 import (
+	"fmt"
+	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -126,6 +129,42 @@ func (l *local) finish() {
 	for _, w := range l.service.Take() {
 		for _, t := range w.Topics {
 			l.set(t.Name, t.Partitions)
+		}
+	}
+}
+
+// Members that have left and topologies take no more of the heap than is charged for them.
+func TestChargeCoversTheHeap(t *testing.T) {
+	long := func(i int) string { return fmt.Sprint(i, strings.Repeat("x", 20_000)) }
+	for what, change := range map[string]func(r *heartbeat, i int){
+		"members": func(r *heartbeat, i int) { r.MemberID = long(i) },
+		"topologies": func(r *heartbeat, i int) {
+			r.Group, r.Topology.Subtopologies[0].SubtopologyID = fmt.Sprint("g", i), long(i)
+		},
+	} {
+		l := newLocal(t)
+		s := &script{side: l, people: map[string]*player{}, shape: copies}
+		heap := func() int64 {
+			runtime.GC()
+			var m runtime.MemStats
+			runtime.ReadMemStats(&m)
+			return int64(m.HeapAlloc)
+		}
+		before := heap()
+		for i := range 500 {
+			r := s.request("a")
+			change(r, i)
+			for _, r.MemberEpoch = range []int32{0, -1} {
+				if resp := l.ask(r).(*kmsg.StreamsGroupHeartbeatResponse); resp.ErrorCode != 0 {
+					t.Fatal(what, code(resp.ErrorCode), why(resp.ErrorMessage))
+				}
+				r.Topology = nil
+			}
+			clear(l.answers)
+		}
+		held := heap() - before
+		if charged, _ := l.c.Memory(); held > 2*charged+1<<20 {
+			t.Errorf("%s: %d bytes are held, %d charged", what, held, charged)
 		}
 	}
 }

@@ -147,6 +147,7 @@ const (
 	recordCost = 120
 	memberCost = 270 // beside its records: with the time that it has left
 	listCost   = 64
+	textCost   = 16
 	taskCost   = 8
 	heldCost   = 160 // of a task in active and processes
 )
@@ -171,12 +172,23 @@ func size(k record.Key, v record.Value) int {
 			n += 3 * (listCost + len(name))
 		}
 		for i := range v.Subtopologies {
-			for _, infos := range [][]record.TopicInfo{v.Subtopologies[i].Repartitions, v.Subtopologies[i].Changelogs} {
-				for j := range infos {
-					n += pairs(infos[j].Configs)
-				}
-			}
+			n += subtopologySize(&v.Subtopologies[i])
 		}
+	}
+	return n
+}
+
+// subtopologySize counts a name each time that it is there.
+func subtopologySize(s *record.Subtopology) int {
+	n := 3*listCost + len(s.ID)
+	for _, name := range slices.Concat(s.Sources, s.SourceRegexes, s.Sinks) {
+		n += textCost + len(name)
+	}
+	for _, info := range slices.Concat(s.Repartitions, s.Changelogs) {
+		n += listCost + len(info.Name) + pairs(info.Configs)
+	}
+	for _, c := range s.Copartitioned {
+		n += listCost + 2*(len(c.Sources)+len(c.SourceRegexes)+len(c.Repartitions))
 	}
 	return n
 }

@@ -272,6 +272,7 @@ func (t *Turn) leave(r *Request, resp *Response) *Response {
 // remove ends a membership.
 func (t *Turn) remove(id string) {
 	g := t.g
+	t.Timers = append(t.Timers, Timer{Name: timerSession + id}, Timer{Name: timerStep + id})
 	t.drop(record.KindStreamsCurrent, id)
 	t.drop(record.KindStreamsTarget, id)
 	t.drop(record.KindStreamsMember, id)
@@ -304,8 +305,7 @@ func (t *Turn) Expired(timer string) {
 	if m == nil || !session && m.current().State != record.Unrevoked {
 		return
 	}
-	t.Timers = append(t.Timers, Timer{timer, t.SessionTimeout}) // if this cannot be stored it is tried again
-	t.remove(id)
+	t.remove(id) // if this cannot be stored, Loaded sets the timers anew
 }
 
 // Loaded ends a load: members have their time from now on.
