@@ -212,7 +212,9 @@ func (c *Core) emptyShares(name string, then func(c *Core, code protocol.Code)) 
 	c.dropStates(name, topics, func(c *Core, codes stateCodes) {
 		code := protocol.None
 		for i := range topics {
-			code = max(code, codes.of(topics[i].Topic))
+			if of := codes.of(topics[i].Topic); of != protocol.UnknownTopicOrPartition { // its states went with it
+				code = max(code, of)
+			}
 		}
 		then(c, stateCode(code))
 	})

@@ -353,7 +353,10 @@ func (s *sharePart) acknowledge(c *Core, member string, acks []share.Ack, then f
 
 // leave releases what a member has. With the last one the group's memory of the partition goes.
 func (s *sharePart) leave(c *Core, session *share.Session) {
-	i := slices.Index(s.members, shareMember{session.Member, session.ID})
+	cores := uint64(c.cfg.Cores)
+	i := slices.IndexFunc(s.members, func(m shareMember) bool { // by this session, or one whose place it took
+		return m.id == session.Member && m.session <= session.ID && m.session%cores == session.ID%cores
+	})
 	if i < 0 {
 		return // it is back, and keeps what it has
 	}

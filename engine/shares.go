@@ -31,11 +31,10 @@ const shareMemoryPart = 32
 
 func (s *shareTable) init(c *Core) {
 	s.rules = state.New(state.Options{
-		Topics:   imageTopics{c},
-		BatchMax: func() int { return c.batchMax(c.topics.byName[admin.SharesTopic]) },
-		Updates:  int(c.setting("share.coordinator.snapshot.update.records.per.snapshot")),
-		Memory:   int(c.cfg.MemoryBytes/shareMemoryPart) / max(c.cfg.Journals, 1),
-		Log:      c.log,
+		Topics:  imageTopics{c},
+		Updates: int(c.setting("share.coordinator.snapshot.update.records.per.snapshot")),
+		Memory:  int(c.cfg.MemoryBytes/shareMemoryPart) / max(c.cfg.Journals, 1),
+		Log:     c.log,
 
 		RewriteFrom: int(c.cfg.snapshotEach),
 	})

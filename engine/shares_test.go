@@ -346,3 +346,31 @@ func TestShareGroupBeginsByTimeOnAFailingDisk(t *testing.T) {
 		t.Errorf("it gets %q", got)
 	}
 }
+
+// What a member has got is free when it goes, though its last session has not read the partition.
+func TestReopenedShareSessionLeaves(t *testing.T) {
+	r := newRig(t, 2)
+	topic := r.create("t", 1)
+	r.beginShares(topic, 1)
+	a, b := newShareClient(r, 1, "a", topic), newShareClient(r, 0, "b", topic)
+	r.ask(a.fd, produceRequest("t", 0, records(10, "v")))
+	a.wants("0: 0-9 1", a.fetch(0))
+	for _, a.epoch = range []int32{share.Initial, share.Final} {
+		a.fetch()
+	}
+	b.wants("0: 0-9 2", b.fetch(0))
+}
+
+func TestShareGroupOfADeletedTopicIsDeleted(t *testing.T) {
+	r := newRig(t, 2)
+	a := newShareClient(r, 0, "a", r.create("t", 2))
+	for a.beat(0, "t").ErrorCode == int16(protocol.CoordinatorLoadInProgress) {
+	}
+	r.now.Mono, r.now.Wall = r.now.Mono.Add(2*time.Second), r.now.Wall+2000
+	r.run()
+	a.beat(2)
+	a.beat(-1)
+	r.ask(a.fd, &kmsg.DeleteTopicsRequest{Version: 4, TopicNames: []string{"t"}})
+	resp := r.ask(a.fd, &kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{"g"}}).(*kmsg.DeleteGroupsResponse)
+	a.wants("NONE", codeOnly(protocol.Code(resp.Groups[0].ErrorCode)))
+}

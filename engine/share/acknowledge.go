@@ -73,12 +73,8 @@ func (p *Partition) check(member string, a *Ack, l Limits) protocol.Code {
 	case a.Last >= p.end:
 		return protocol.InvalidRecordState
 	}
-	for i := range p.spans {
-		s := &p.spans[i]
-		if s.Last < a.First || s.First > a.Last {
-			continue
-		}
-		if s.state != Acquired || s.writes != 0 || s.member != member {
+	for i, _ := p.holding(a.First); i < len(p.spans) && p.spans[i].First <= a.Last; i++ {
+		if s := &p.spans[i]; s.state != Acquired || s.writes != 0 || s.member != member {
 			return protocol.InvalidRecordState
 		}
 	}

@@ -88,10 +88,14 @@ func (t *taking) upTo(first int64, n int) int64 {
 		return to
 	}
 	if i, ok := find(t.ask.Read, to); ok {
-		to = t.ask.Read[i].Last
+		to = min(t.ask.Read[i].Last, to+beyondMost)
 	}
 	return to
 }
+
+// beyondMost is how many records more than are asked for go out so that their batch stays whole. Each record in flight
+// can become a span, and a part of the state that has to fit one record of __share_group_state.
+const beyondMost = 20_000
 
 // again gives records that somebody had before.
 func (t *taking) again() {
@@ -153,9 +157,18 @@ func (t *taking) give(s *span) {
 // fresh gives records that nobody had before.
 func (t *taking) fresh() {
 	p := t.p
-	if gap := (Range{p.end, t.ask.Read[0].First - 1}); gap.Last >= gap.First { // the log has none there
+	next := max(p.end, t.ask.Read[0].First) // the log has none before
+	for _, r := range t.ask.Aborted {       // they take no room, however few records are asked for
+		if r.First <= next && next <= r.Last {
+			next = min(r.Last, t.last) + 1
+		}
+	}
+	if gap := (Range{p.end, next - 1}); gap.Last >= gap.First {
 		p.spans = append(p.spans, span{Range: gap, state: Archived, home: gap})
-		p.end = gap.Last + 1
+		p.end = next
+	}
+	if next > t.last {
+		return
 	}
 	to := min(t.upTo(p.end, t.room()), t.last)
 	for _, b := range t.ask.Read {

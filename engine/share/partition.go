@@ -134,15 +134,7 @@ func (p *Partition) LogStarts(offset int64) {
 
 // cut has a span begin at an offset, and returns its index: that of the first span from there on.
 func (p *Partition) cut(at int64) int {
-	i, found := slices.BinarySearchFunc(p.spans, at, func(s span, at int64) int {
-		switch {
-		case s.Last < at:
-			return -1
-		case s.First > at:
-			return 1
-		}
-		return 0
-	})
+	i, found := p.holding(at)
 	if !found || p.spans[i].First == at {
 		return i
 	}
@@ -279,4 +271,17 @@ func (c *Counts) Add(o *Counts) {
 	c.Archived += o.Archived
 	c.Expired += o.Expired
 	c.Renewed += o.Renewed
+}
+
+// holding is the span that has an offset, or else the first one behind it.
+func (p *Partition) holding(at int64) (i int, found bool) {
+	return slices.BinarySearchFunc(p.spans, at, func(s span, at int64) int {
+		switch {
+		case s.Last < at:
+			return -1
+		case s.First > at:
+			return 1
+		}
+		return 0
+	})
 }

@@ -115,3 +115,27 @@ func TestWhatCannotBeStoredIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestAbortedRecordsTakeNoRoom(t *testing.T) {
+	p := New(0)
+	q := &Ask{Member: "m", Most: 1, Exact: true, Read: []Range{{0, 499}, {500, 999}}, Aborted: []Range{{0, 499}, {500, 999}}}
+	if got := p.Acquire(1, q, usual); len(got) > 0 || p.Start() != 1000 {
+		t.Errorf("%v, start %d", got, p.Start())
+	}
+	q.From, q.Read, q.Aborted = 1000, []Range{{1000, 1499}, {1500, 1999}}, []Range{{1000, 1499}}
+	if got := fmt.Sprint(p.Acquire(1, q, usual)); got != "[{{1500 1500} 1}]" {
+		t.Error(got)
+	}
+}
+
+func TestHugeBatchGoesInParts(t *testing.T) {
+	p := New(0)
+	if got := get(p, 500, 99_999); got != "[{{0 20499} 1}]" {
+		t.Error(got)
+	}
+	w, _ := p.Acknowledge(1, "m", []Ack{{Range{0, 20_499}, []int8{Accept}}}, usual)
+	p.Written(1, w.Ticket, true, usual)
+	if got := get(p, 500, 99_999); got != "[{{20500 40999} 1}]" {
+		t.Error(got)
+	}
+}

@@ -15,11 +15,10 @@ import (
 
 // Options of a Coordinator.
 type Options struct {
-	Topics   coord.Topics
-	BatchMax func() int // max.message.bytes of __share_group_state, as it is now
-	Updates  int        // share.coordinator.snapshot.update.records.per.snapshot
-	Memory   int        // bytes that states may hold, by estimate
-	Log      *logbuf.Buffer
+	Topics  coord.Topics
+	Updates int // share.coordinator.snapshot.update.records.per.snapshot
+	Memory  int // bytes that states may hold, by estimate
+	Log     *logbuf.Buffer
 
 	RewriteFrom int // bytes of log; 0 takes the default
 }

@@ -62,7 +62,13 @@ func (c *Coordinator) Marker(int32, coord.Marker) {}
 // LoadDone is part of coord.Machine.
 func (c *Coordinator) LoadDone(now clock.Now, partitionID int32, out *coord.Effects) {
 	c.begin(now, out)
-	c.partitions[partitionID].loading = false
+	p := c.partitions[partitionID]
+	p.loading = false
+	for _, e := range slices.Clone(p.list) {
+		if _, _, ok := c.o.Topics.ByID(e.key.Topic); !ok { // it was deleted while nobody had the partition
+			c.bury(e)
+		}
+	}
 }
 
 // Unload is part of coord.Machine.

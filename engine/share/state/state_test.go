@@ -115,7 +115,7 @@ func newStage(t *testing.T) *stage {
 }
 
 func (s *stage) restart() {
-	s.c = New(Options{Topics: &s.topics, BatchMax: func() int { return 1 << 20 }, Updates: 5, Memory: 1 << 20, Log: new(logbuf.Buffer)})
+	s.c = New(Options{Topics: &s.topics, Updates: 5, Memory: 1 << 20, Log: new(logbuf.Buffer)})
 	s.flying, s.out = nil, coord.Effects{}
 	s.c.Loading(0, 1)
 	for i, r := range s.log[s.cut:] {
@@ -315,5 +315,19 @@ func compare(t *testing.T, seed uint64, e *entry, model map[int64]string) {
 	}
 	if n != len(model) {
 		t.Fatalf("seed %d: %d records, not %d", seed, n, len(model))
+	}
+}
+
+// The states of a topic that was deleted while they were not loaded end with the load.
+func TestTopicIsGoneAtLoad(t *testing.T) {
+	s := newStage(t)
+	s.c.Initialize(clock.Now{}, 1, Key{"g", one, 3}, 1, -1, &s.out)
+	s.take()
+	s.settle()
+	s.topics.gone = true
+	s.restart()
+	s.take()
+	if s.settle(); len(s.log) != 2 || s.c.Stats().States != 0 {
+		t.Errorf("%d records, %d states", len(s.log), s.c.Stats().States)
 	}
 }
