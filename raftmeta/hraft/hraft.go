@@ -21,8 +21,11 @@ import (
 	"millrace/raftmeta"
 )
 
+// termKey is where the library keeps the term.
+const termKey = "CurrentTerm"
+
 // ErrLost says that the log is shorter than this node knows it was.
-var ErrLost = errors.New("hraft: the log of a node that has voted is empty")
+var ErrLost = errors.New("hraft: the log is shorter than it was")
 
 // exitFatal is the exit code after a failed write (EX_IOERR).
 const exitFatal = 74
@@ -54,6 +57,8 @@ type Options struct {
 	SnapshotEvery uint64 // entries between snapshots, 8192
 	Trailing      uint64 // entries kept behind a snapshot, 1024
 	SegmentBytes  int    // of the log, 1 MiB
+
+	free func() (int64, error) // bytes left on the disk
 }
 
 // Quorum is a raftmeta.Quorum of one voter; and for a Node, what it agrees with while it leads.
@@ -148,6 +153,9 @@ func (o *Options) defaults() {
 			os.Exit(exitFatal)
 		}
 	}
+	if dir := o.Dir; o.free == nil {
+		o.free = func() (int64, error) { return vfs.OS().Free(dir) }
+	}
 	if o.SnapshotEvery == 0 {
 		o.SnapshotEvery = 8192
 	}
@@ -190,8 +198,7 @@ func open(o Options, l *latch, logs raft.LogStore, stable raft.StableStore) (*Qu
 }
 
 func newQuorum(o Options, r *raft.Raft, f *fsm, spare *spareFS) *Quorum {
-	free := func() (int64, error) { return vfs.OS().Free(o.Dir) }
-	q := &Quorum{raft: r, fsm: f, free: free, spare: spare, wake: make(chan struct{}, 1),
+	q := &Quorum{raft: r, fsm: f, free: o.free, spare: spare, wake: make(chan struct{}, 1),
 		started: make(chan started, 4096)}
 	q.wg.Add(2)
 	go q.propose()
@@ -215,17 +222,17 @@ func openSnapshots(o Options, words *logger) (*raft.FileSnapshotStore, error) {
 	return snaps, err
 }
 
-// newRaft starts the library. When term or vote cannot be written it panics: that is an
-// error here.
+// newRaft starts the library. When term or vote cannot be written it panics, and when the log does not reach back
+// to a snapshot that it can read: these are errors here.
 func newRaft(l *latch, c *raft.Config, f raft.FSM, logs raft.LogStore, stable raft.StableStore,
 	snaps raft.SnapshotStore, net raft.Transport) (r *raft.Raft, err error) {
-	defer func() {
-		if failed := l.check(); failed != nil {
-			_ = recover()
-			r, err = nil, failed
-		}
-	}()
-	r, err = raft.NewRaft(c, f, logs, stable, snaps, net)
+	err = guard(func() (err error) {
+		r, err = raft.NewRaft(c, f, logs, stable, snaps, net)
+		return err
+	})
+	if failed := l.check(); failed != nil {
+		return nil, failed
+	}
 	l.running.Store(err == nil)
 	return r, err
 }
@@ -260,14 +267,14 @@ func bootstrap(logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotS
 	if last > 0 || len(have) > 0 {
 		return nil
 	}
-	term, err := stable.GetUint64([]byte("CurrentTerm"))
+	term, err := stable.GetUint64([]byte(termKey))
 	if err != nil && err.Error() != "not found" {
 		return fmt.Errorf("hraft: bootstrap: %w", err)
 	}
 	if term > 1 {
 		return fmt.Errorf("%w: term %d", ErrLost, term)
 	}
-	if err := stable.SetUint64([]byte("CurrentTerm"), 1); err != nil {
+	if err := stable.SetUint64([]byte(termKey), 1); err != nil {
 		return err
 	}
 	return logs.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration,

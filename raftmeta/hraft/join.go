@@ -211,8 +211,19 @@ func fenceAll(o Options, st *store, l *latch, img *raftmeta.Image) error {
 	if err != nil {
 		return err
 	}
-	return log.StoreLog(&raft.Log{Index: snapshots[0].Index + 1, Term: snapshots[0].Term, Data: data})
+	term, err := st.GetUint64([]byte(termKey))
+	if term += recoveredTerms; err == nil {
+		err = stableStore{st, l}.SetUint64([]byte(termKey), term)
+	}
+	if err != nil {
+		return err
+	}
+	return log.StoreLog(&raft.Log{Index: snapshots[0].Index + 1, Term: term, Data: data})
 }
+
+// recoveredTerms are skipped by a recovery. A broker that got further than the survivor must not have an entry with the
+// index and term of one that is written since: Raft takes the two for the same.
+const recoveredTerms = 1 << 16
 
 // survey greets all peers. The error tells of those that did not answer.
 func (n *Node) survey() (answered []peerport.Hello, err error) {

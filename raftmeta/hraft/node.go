@@ -163,6 +163,7 @@ func (n *Node) loop() {
 		}
 		n.forgetSilentLeader()
 		n.govern()
+		n.resignIfFull()
 	}
 }
 

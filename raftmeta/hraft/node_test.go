@@ -299,3 +299,40 @@ func TestLeaderAloneDescribesNothing(t *testing.T) {
 		}
 	}
 }
+
+// A member that got further than the survivor of a recovery ends with the survivor's image.
+func TestRecoveryBehindAnother(t *testing.T) {
+	r := newTrio(t).start(0, 1, 2)
+	r.same()
+	for i := range 3 {
+		r.kill(i)
+	}
+	if err := os.RemoveAll(r.o[2].Dir); err != nil {
+		t.Fatal(err)
+	}
+	img, err := Recover(r.o[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.diverge(1, img.Index())
+	if m := r.start(0).start(1, 2).same(); m.NextProducerID() != 0 {
+		t.Error("what was never agreed is applied")
+	}
+}
+
+// I6: a leader without room does not keep the cluster from making topics.
+func TestLeaderWithFullDiskResigns(t *testing.T) {
+	r := newTrio(t)
+	var full [3]atomic.Bool
+	for i := range 3 {
+		r.o[i].free = func() (int64, error) {
+			if full[i].Load() {
+				return MinFree - 1, nil
+			}
+			return MinFree, nil
+		}
+	}
+	r.start(0, 1, 2).agree(raftmeta.RegisterBroker{ID: 1})
+	full[r.leader()].Store(true)
+	r.agree(topicNamed(1))
+}

@@ -27,6 +27,7 @@ type office struct {
 
 	members sync.Mutex    // one change of them at a time
 	last    raft.ServerID // the last leader that the loop saw
+	stays   time.Time     // until then the loop does not look at the disk
 }
 
 func now() clock.Instant { return clock.System{}.Now().Mono }
@@ -59,6 +60,22 @@ func (n *Node) govern() {
 	for _, cmd := range commands {
 		_, _ = n.agree(cmd) // else the next step asks again
 	}
+}
+
+// resignIfFull hands the lead on while the disk is nearly full: this node would refuse the commands of all brokers
+// (I6), at last those by which partitions fail over. It does so seldom, since the others may have no room either.
+func (n *Node) resignIfFull() {
+	o := &n.office
+	if !n.inOffice() || time.Now().Before(o.stays) {
+		return
+	}
+	o.stays = time.Now().Add(time.Second)
+	if left, err := n.o.free(); err != nil || left >= MinFree || len(n.voters()) < 2 {
+		return
+	}
+	o.stays = time.Now().Add(time.Minute)
+	n.o.Log.Warn("the disk is nearly full: another voter is asked to lead the quorum", "dir", n.o.Dir)
+	_ = n.await(n.raft().LeadershipTransfer()) // else it goes on as it can
 }
 
 // takeOffice begins once all that earlier leaders agreed on is applied.

@@ -1,13 +1,16 @@
 package hraft
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
@@ -17,8 +20,26 @@ import (
 // store is the log on disk: what has to be closed after raft has stopped.
 type store struct {
 	*wal.WAL
-	meta *metaStore
-	fs   *spareFS
+	meta    *metaStore
+	fs      *spareFS
+	written uint64 // what writtenKey was last set to
+}
+
+// writtenKey has the id of a segment that was appended to, plus one. raft-wal takes a newest segment without a file for
+// one that was about to be made, and would begin it anew (I5).
+const writtenKey = "SegmentWritten"
+
+// StoreLog implements raft.LogStore.
+func (s *store) StoreLog(e *raft.Log) error { return s.StoreLogs([]*raft.Log{e}) }
+
+// StoreLogs implements raft.LogStore, which has one writer.
+func (s *store) StoreLogs(list []*raft.Log) error {
+	newest := s.meta.newest.Load() // before: the segment that is listed afterwards may have nothing yet
+	if err := s.WAL.StoreLogs(list); err != nil || newest == s.written {
+		return err
+	}
+	s.written = newest
+	return s.SetUint64([]byte(writtenKey), newest)
 }
 
 // openStore opens or creates the log in dir.
@@ -31,7 +52,7 @@ func openStore(dir string, segmentBytes int, words *logger) (*store, error) {
 		return nil, fmt.Errorf("hraft: open log in %s: %w", dir, errors.Join(err, meta.Close()))
 	}
 	reserveState(dir)
-	return &store{w, meta, files}, nil
+	return &store{WAL: w, meta: meta, fs: files}, nil
 }
 
 // Close releases files and locks.
@@ -45,8 +66,31 @@ func (s *store) Close() error { return errors.Join(s.WAL.Close(), s.meta.Close()
 // size, and the list changes in one transaction. raft-wal deletes what is not listed.
 type metaStore struct {
 	metadb.BoltMetaDB
-	fs    *spareFS
-	words *logger
+	fs     *spareFS
+	words  *logger
+	newest atomic.Uint64 // id of the last segment of the list, plus one
+}
+
+// CommitState implements types.MetaStore.
+func (m *metaStore) CommitState(state types.PersistentState) error {
+	if n := len(state.Segments); n > 0 {
+		m.newest.Store(state.Segments[n-1].ID + 1)
+	}
+	return m.BoltMetaDB.CommitState(state)
+}
+
+// checkWritten refuses a newest segment that had entries, and whose file is lost or cut.
+func (m *metaStore) checkWritten(name string, tail types.SegmentInfo) error {
+	m.newest.Store(tail.ID + 1)
+	written, err := m.GetStable([]byte(writtenKey))
+	if err != nil || len(written) != 8 || binary.LittleEndian.Uint64(written) != tail.ID+1 {
+		return err
+	}
+	file, err := os.Stat(name)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && file.Size() < int64(tail.SizeLimit) {
+		return fmt.Errorf("%w: %s is missing or cut", ErrLost, name)
+	}
+	return err
 }
 
 // Load implements types.MetaStore.
@@ -74,6 +118,9 @@ func (m *metaStore) Load(dir string) (types.PersistentState, error) {
 		return state, nil
 	}
 	name = filepath.Join(dir, segment.FileName(state.Segments[n-1]))
+	if err := m.checkWritten(name, state.Segments[n-1]); err != nil {
+		return state, err
+	}
 	torn, err := checkTail(name)
 	if err != nil {
 		return state, err

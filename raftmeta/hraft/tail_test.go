@@ -113,3 +113,46 @@ func TestDamageToTheNewestCommand(t *testing.T) {
 		}
 	}
 }
+
+// I5: a log that has lost its newest file, or the end of it, does not go on from the one before.
+func TestNewestSegmentIsLost(t *testing.T) {
+	for _, lose := range []func(string) error{os.Remove, func(name string) error { return os.Truncate(name, 40) }} {
+		o := options(t, t.TempDir())
+		o.SegmentBytes = 16 << 10
+		q := mustOpen(t, o)
+		var names []string
+		for len(names) < 2 {
+			must(t, q, raftmeta.AllocateProducerIDs{Count: 1})
+			names, _ = filepath.Glob(filepath.Join(o.Dir, "*.wal"))
+		}
+		must(t, q, raftmeta.AllocateProducerIDs{Count: 1})
+		if err := errors.Join(q.Close(), lose(names[1])); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Open(o); !errors.Is(err, ErrLost) {
+			t.Error(err)
+		}
+	}
+}
+
+// A newest snapshot that is damaged, with a log that does not reach the one before, is an error and no panic.
+func TestNewestSnapshotIsDamaged(t *testing.T) {
+	o := options(t, t.TempDir())
+	o.Trailing = 1
+	q := mustOpen(t, o)
+	for range 2 {
+		for range 20 {
+			must(t, q, raftmeta.AllocateProducerIDs{Count: 1})
+		}
+		if err := q.Snapshot(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	names, _ := filepath.Glob(filepath.Join(o.Dir, "snapshots/*/state.bin"))
+	if err := errors.Join(q.Close(), os.Truncate(names[1], 3)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Open(o); !errors.Is(err, ErrDamaged) {
+		t.Error(err)
+	}
+}
