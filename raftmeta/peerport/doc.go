@@ -9,6 +9,7 @@
 //	I2  Not a byte is read beyond the greeting: the socket can be handed to a core. With TLS its record layer
 //	    goes with it.
 //	I3  With TLS the proofs cover the channel binding (RFC 9266): a trusted certificate is not enough to relay them.
+//	I4  Strangers who say nothing keep no broker out: of too many greetings, the address that has most gives way.
 //
 // The greeting, integers big-endian:
 //

@@ -73,7 +73,7 @@ type Port struct {
 
 // Serve accepts until the listener is closed.
 func (p *Port) Serve(l net.Listener) {
-	greeting := make(chan struct{}, greetingsMax)
+	var waiting lobby
 	for {
 		c, err := l.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -83,14 +83,14 @@ func (p *Port) Serve(l net.Listener) {
 			time.Sleep(10 * time.Millisecond)
 			continue
 		}
-		greeting <- struct{}{}
+		leave := waiting.enter(c)
 		go func() {
 			var from Hello
 			c, err := p.secure(c, "")
 			if err == nil {
 				from, err = p.answer(c)
 			}
-			if <-greeting; err != nil || from.Kind == Survey {
+			if !leave() || err != nil || from.Kind == Survey {
 				_ = c.Close()
 				return
 			}

@@ -1,0 +1,54 @@
+package peerport
+
+import (
+	"net"
+	"slices"
+	"sync"
+)
+
+// lobby holds the connections whose greeting is under way (I4).
+type lobby struct {
+	mu     sync.Mutex
+	guests []*guest // oldest first
+	of     map[string]int
+}
+
+type guest struct {
+	conn net.Conn
+	host string
+}
+
+// enter lets c in. If there are too many then, the oldest of the address that has most is closed. leave says whether
+// c was spared that.
+func (l *lobby) enter(c net.Conn) (leave func() bool) {
+	g := &guest{conn: c}
+	g.host, _, _ = net.SplitHostPort(c.RemoteAddr().String())
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.of == nil {
+		l.of = map[string]int{}
+	}
+	l.guests = append(l.guests, g)
+	if l.of[g.host]++; len(l.guests) > greetingsMax {
+		out := slices.MaxFunc(l.guests, func(a, b *guest) int { return l.of[a.host] - l.of[b.host] })
+		l.remove(out)
+		_ = out.conn.Close()
+	}
+	return func() bool {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return l.remove(g)
+	}
+}
+
+func (l *lobby) remove(g *guest) bool {
+	i := slices.Index(l.guests, g)
+	if i < 0 {
+		return false
+	}
+	l.guests = slices.Delete(l.guests, i, i+1)
+	if l.of[g.host]--; l.of[g.host] == 0 {
+		delete(l.of, g.host)
+	}
+	return true
+}
