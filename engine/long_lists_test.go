@@ -175,3 +175,39 @@ func TestLongNameBeforeALongList(t *testing.T) {
 		}
 	}
 }
+
+// Any name is that of a group, with all the configs that groups have.
+func TestConfigsOfInventedGroups(t *testing.T) {
+	r, fd := newAdminRig(t, 1)
+	req := &kmsg.DescribeConfigsRequest{Version: 4}
+	for i := range 15_000 {
+		req.Resources = append(req.Resources,
+			kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: fmt.Sprint(i)})
+	}
+	all := r.ask(fd, req).(*kmsg.DescribeConfigsResponse).Resources
+	if all[10_000].ErrorCode != 0 || protocol.Code(all[len(all)-1].ErrorCode) != protocol.MessageTooLarge {
+		t.Error(all[10_000].ErrorCode, all[len(all)-1].ErrorCode)
+	}
+}
+
+// Partitions beyond what a request may add are refused before they are placed; those of coordinators always.
+func TestPartitionsThatAreRefused(t *testing.T) {
+	r, fd := newAdminRig(t, 1)
+	r.ask(fd, &kmsg.FindCoordinatorRequest{Version: 6, CoordinatorKeys: []string{"g"}})
+	req := &kmsg.CreatePartitionsRequest{Version: 3, ValidateOnly: true,
+		Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "__consumer_offsets", Count: 51}}}
+	for i := range 200 {
+		r.create(fmt.Sprint("t", i), 1)
+		req.Topics = append(req.Topics, kmsg.CreatePartitionsRequestTopic{Topic: fmt.Sprint("t", i), Count: 9000})
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	all := r.ask(fd, req).(*kmsg.CreatePartitionsResponse).Topics
+	runtime.ReadMemStats(&after)
+	if protocol.Code(all[0].ErrorCode) != protocol.InvalidPartitions || all[1].ErrorCode != 0 || all[200].ErrorCode == 0 {
+		t.Error(all[0].ErrorCode, all[1].ErrorCode, all[200].ErrorCode)
+	}
+	if n := after.TotalAlloc - before.TotalAlloc; n > 20<<20 {
+		t.Errorf("%d bytes for it", n)
+	}
+}

@@ -22,7 +22,7 @@ func (c SetConfigs) apply(b *builder) Outcome {
 }
 
 func (b *builder) edit(e *ResourceEdits) Item {
-	if it := b.resourceExists(e.Resource); it.Code != protocol.None {
+	if it := b.m.Configurable(e.Resource); it.Code != protocol.None {
 		return it
 	}
 	values := map[string]string{}
@@ -43,10 +43,11 @@ func (b *builder) edit(e *ResourceEdits) Item {
 	return Item{}
 }
 
-func (b *builder) resourceExists(r Resource) Item {
+// Configurable says why a resource can have no configs: it is not there.
+func (m *Image) Configurable(r Resource) Item {
 	switch r.Type {
 	case ResourceTopic:
-		if b.m.Topic(r.Name) == nil {
+		if m.Topic(r.Name) == nil {
 			return Item{Code: protocol.UnknownTopicOrPartition,
 				Message: "The topic '" + r.Name + "' does not exist."}
 		}
@@ -59,7 +60,7 @@ func (b *builder) resourceExists(r Resource) Item {
 			return Item{Code: protocol.InvalidRequest,
 				Message: "Node id must be an integer, but it is: " + r.Name}
 		}
-		if b.m.Broker(protocol.NodeID(id)) == nil {
+		if m.Broker(protocol.NodeID(id)) == nil {
 			return Item{Code: protocol.BrokerIdNotRegistered,
 				Message: "No node with id " + r.Name + " found."}
 		}

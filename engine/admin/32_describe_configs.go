@@ -5,7 +5,15 @@ import (
 
 	"millrace/engine/request"
 	"millrace/protocol"
+	"millrace/raftmeta"
 	"millrace/raftmeta/configdef"
+)
+
+// An answer has room for all topics, and for so many configs beside: any name is that of a group, and a request of a
+// megabyte could ask for a gigabyte.
+const (
+	rowsOfTopic = 64
+	spareRows   = 200_000
 )
 
 // DescribeConfigs tells what configs are in force, and why.
@@ -14,6 +22,7 @@ func (k *Cluster) DescribeConfigs(rq *request.Request, req *kmsg.DescribeConfigs
 	size := len(req.Resources) * request.Many / 10    // each is some ten µs of work
 	rq.AnswerFrom(size, func() kmsg.Response {
 		resp := kmsg.NewPtrDescribeConfigsResponse()
+		rows, most := 0, spareRows+rowsOfTopic*img.TopicCount()
 		for i := range req.Resources {
 			r := &req.Resources[i]
 			ask := configdef.Ask{
@@ -26,6 +35,9 @@ func (k *Cluster) DescribeConfigs(rq *request.Request, req *kmsg.DescribeConfigs
 			rr := kmsg.NewDescribeConfigsResponseResource()
 			rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
 			entries, it := configs.Describe(img, ask)
+			if rows += len(entries); rows > most && it.Code == protocol.None {
+				it = raftmeta.Item{Code: protocol.MessageTooLarge, Message: "Ask for fewer resources at a time."}
+			}
 			rr.ErrorCode, rr.ErrorMessage = int16(it.Code), &it.Message
 			if it.Code == protocol.None {
 				rr.Configs = configRows(entries)

@@ -16,7 +16,10 @@ func (k *Cluster) CreatePartitions(rq *request.Request, req *kmsg.CreatePartitio
 	for t, again := range once(req.Topics, func(t *kmsg.CreatePartitionsRequestTopic) string { return t.Topic }) {
 		rt := kmsg.NewCreatePartitionsResponseTopic()
 		rt.Topic = t.Topic
-		more, it := k.planPartitions(t, again)
+		more, it := raftmeta.MorePartitions{}, excessive
+		if total <= raftmeta.MaxPartitionsPerRequest { // each plan may be of that many
+			more, it = k.planPartitions(t, again)
+		}
 		total += len(more.Replicas)
 		if it.Code == protocol.None && total > raftmeta.MaxPartitionsPerRequest {
 			it = excessive
@@ -49,6 +52,11 @@ func (k *Cluster) planPartitions(t *kmsg.CreatePartitionsRequestTopic, again boo
 	top := img.Topic(t.Topic)
 	if top == nil {
 		return raftmeta.MorePartitions{}, raftmeta.Item{Code: protocol.UnknownTopicOrPartition}
+	}
+	if top.Internal {
+		return raftmeta.MorePartitions{}, raftmeta.Item{Code: protocol.InvalidPartitions,
+			Message: "The partitions of " + t.Topic + " say where groups and transactions are: with more of them " +
+				"their offsets and states would not be found."}
 	}
 	var assignment [][]protocol.NodeID
 	if t.Assignment != nil {

@@ -86,6 +86,9 @@ func messages(v *visit) {
 	b.Notes = []string{fmt.Sprintf("%d shown of %s looked at (%s). %s", len(s.Records), grouped(s.Seen),
 		size(s.Bytes), s.Stopped)}
 	for _, r := range s.Records {
+		if v.ctx.Err() != nil { // a schema can make each of them dear
+			break
+		}
 		b.Messages = append(b.Messages, v.message(r))
 	}
 }

@@ -165,9 +165,9 @@ func (r *Resolver) editable(m *raftmeta.Image, res raftmeta.Resource) (finder, r
 		if res.Name == "" {
 			return nil, empty("topic")
 		}
-		return Topic, exists(m, res)
+		return Topic, m.Configurable(res)
 	case raftmeta.ResourceBroker:
-		return dynamicBroker, exists(m, res)
+		return dynamicBroker, m.Configurable(res)
 	case raftmeta.ResourceGroup:
 		if res.Name == "" {
 			return nil, empty("group")
@@ -181,13 +181,6 @@ func (r *Resolver) editable(m *raftmeta.Image, res raftmeta.Resource) (finder, r
 	}
 	return nil, bad(protocol.InvalidRequest, "Unexpected resource type "+
 		strconv.Itoa(int(res.Type)))
-}
-
-// exists asks raftmeta, whose Apply will judge the same.
-func exists(m *raftmeta.Image, res raftmeta.Resource) raftmeta.Item {
-	out := raftmeta.Check(m, raftmeta.SetConfigs{
-		Resources: []raftmeta.ResourceEdits{{Resource: res}}})
-	return out.Items[0]
 }
 
 // validate judges what a resource would have, of which touched is new.
