@@ -61,7 +61,7 @@ func (b *fetchTable) init(c *Core) {
 	b.sessions = session.New(session.Options{
 		Core: c.id, Cores: c.cfg.Cores, Slots: max(1, c.cfg.SessionSlots/c.cfg.Cores),
 		MaxPartitions: min(most, session.DefaultMaxPartitions), EvictAfter: session.DefaultEvictAfter,
-		Seed: c.cfg.Seed,
+		Seed: c.cfg.chance(chanceOfSessions + c.id).Uint64(), // its id is all that guards a session
 	})
 }
 

@@ -3,6 +3,7 @@ package engine
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/engine/authz"
 	"millrace/engine/request"
 	"millrace/engine/txn"
 	"millrace/protocol"
@@ -26,6 +27,10 @@ func (c *Core) initProducerID(rq *request.Request, req *kmsg.InitProducerIDReque
 // ask for many: of each coordinator.
 func (c *Core) addPartitionsToTxn(rq *request.Request, req *kmsg.AddPartitionsToTxnRequest) {
 	if rq.Version < txn.AddBatched {
+		if resp := authz.RefuseInternal(c.topics.image, req); resp != nil {
+			rq.Answer(resp)
+			return
+		}
 		toTxn(c, rq, req.TransactionalID, req, (*txn.Coordinator).AddPartitions)
 		return
 	}

@@ -14,6 +14,7 @@ import (
 // Streams of chance beside those of the cores, which show in topic ids.
 const (
 	chanceOfLogins    = 1 << 16 // and the core's number
+	chanceOfSessions  = 2 << 16 // the same
 	chanceOfBootstrap = chanceOfLogins - 1
 )
 

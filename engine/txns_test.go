@@ -338,3 +338,18 @@ func TestRefusalOnAnIdleCore(t *testing.T) {
 	c := newTxnClient(r, fd, "x", false)
 	r.says(r.ask(fd, c.request([]int32{0}, 1)), protocol.TransactionAbortable)
 }
+
+// No client has markers written to a coordinator's log.
+func TestInternalTopicsAreNotAdded(t *testing.T) {
+	r, fd := newAdminRig(t, 1)
+	r.create("t", 1)
+	c := newTxnClient(r, fd, "x", false)
+	req := &kmsg.AddPartitionsToTxnRequest{Version: 3, TransactionalID: c.id, ProducerID: c.pid,
+		Topics: []kmsg.AddPartitionsToTxnRequestTopic{
+			{Topic: "__transaction_state", Partitions: []int32{0}}, {Topic: "t", Partitions: []int32{0}}}}
+	got := r.ask(fd, req).(*kmsg.AddPartitionsToTxnResponse).Topics
+	if protocol.Code(got[0].Partitions[0].ErrorCode) != protocol.TopicAuthorizationFailed ||
+		protocol.Code(got[1].Partitions[0].ErrorCode) != protocol.OperationNotAttempted {
+		t.Errorf("%+v", got)
+	}
+}

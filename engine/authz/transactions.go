@@ -51,11 +51,26 @@ func addPartitions(c check, req *kmsg.AddPartitionsToTxnRequest) kmsg.Response {
 		func(t kmsg.AddPartitionsToTxnRequestTopic) bool { return c.lacks(acl.Write, acl.Topic, t.Topic) }) {
 		return nil
 	}
+	return notAdded(c.img, req, foreign, func(topic string) bool { return c.rights.Allow(acl.Write, acl.Topic, topic) })
+}
+
+// RefuseInternal answers a client that would add a coordinator's topic to its transaction, and have markers written
+// there: Kafka lets nobody, with or without ACLs. nil: it names none.
+func RefuseInternal(img *raftmeta.Image, req *kmsg.AddPartitionsToTxnRequest) kmsg.Response {
+	if !slices.ContainsFunc(req.Topics,
+		func(t kmsg.AddPartitionsToTxnRequestTopic) bool { return raftmeta.InternalTopic(t.Topic) }) {
+		return nil
+	}
+	return notAdded(img, req, false, func(string) bool { return true })
+}
+
+func notAdded(img *raftmeta.Image, req *kmsg.AddPartitionsToTxnRequest, foreign bool,
+	writes func(topic string) bool) kmsg.Response {
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	for _, t := range req.Topics {
-		rt, found := add(&resp.Topics), c.img.Topic(t.Topic)
+		rt, found := add(&resp.Topics), img.Topic(t.Topic)
 		rt.Topic = t.Topic
-		denied := raftmeta.InternalTopic(t.Topic) || !c.rights.Allow(acl.Write, acl.Topic, t.Topic)
+		denied := raftmeta.InternalTopic(t.Topic) || !writes(t.Topic)
 		for _, p := range t.Partitions {
 			rp := add(&rt.Partitions)
 			switch rp.Partition = p; {
