@@ -59,7 +59,7 @@ func Run(ctx context.Context, asked *workload.Workload, observers ...result.Obse
 	}
 	r, err := run(ctx, w, observers...)
 	switch {
-	case w.Delete && !w.Create:
+	case w.Delete && !w.Create && r != nil:
 		err = errors.Join(err, remove(w, w.TopicNames()))
 	case w.Delete, r == nil: // it never began: nothing of it shall stay
 		err = errors.Join(err, remove(w, p.Made))
@@ -68,11 +68,14 @@ func Run(ctx context.Context, asked *workload.Workload, observers ...result.Obse
 		return nil, err
 	}
 	r.Format, r.Load, r.Client = result.Format, string(w.Mode), w.Client
-	r.Name, r.Version = w.Name, version()
+	r.Name, r.Version, r.Made = w.Name, version(), p.Made
 	r.Options, r.Target, r.Host = result.RedactOptions(w.Map()), p.Target, result.ReadHost(".")
 	r.Rate = 0
 	if w.Produces() {
 		r.Rate = w.Rate.PerSecond
+	}
+	if r.Void == "" && w.Client == workload.Raw {
+		r.Void = saturated(r, w.Threads)
 	}
 	if v := r.Verified; v != nil && v.Nothing() && r.Partial == "" {
 		r.Void = "there was nothing to verify"
@@ -82,6 +85,18 @@ func Run(ctx context.Context, asked *workload.Workload, observers ...result.Obse
 		}
 	}
 	return r, err
+}
+
+// saturated says that messages waited for the generator's processors and not for the broker. Lateness does not show
+// that: threads that cannot keep up fill every window, and what a full window delays counts as the broker's doing.
+func saturated(r *result.Run, threads int) string {
+	delay, service := r.Latencies[result.Delay], r.Latencies[result.Service]
+	if r.Rate == 0 || r.Generator == nil || r.Generator.CPUSeconds < 0.9*float64(threads)*r.Generator.Seconds ||
+		delay.Mean <= 10*service.Mean {
+		return ""
+	}
+	return "the generator's threads were busy all the time, and behind the schedule: give it fewer messages or more " +
+		"threads"
 }
 
 // chooseClient takes franz where logins end before the load does: the raw client does not renew them.

@@ -237,3 +237,29 @@ loads:
 		t.Errorf("exit %d, %q", code, stdout)
 	}
 }
+
+func TestAScenarioDeletesOnlyWhatItMade(t *testing.T) {
+	s := stub.ForTest(t, stub.Options{Keep: 1 << 30})
+	file := filepath.Join(t.TempDir(), "two.yaml")
+	text := `
+scenario: two
+common: {mode: produce, partitions: 1, warmup: 0s, duration: 100ms}
+loads:
+  - {name: first, create: true}
+  - {name: second, delete: true}
+`
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for args, stays := range map[string]bool{"": false, "--only first;": true, "--only first;--delete --only second": false} {
+		for flags := range strings.SplitSeq(args, ";") {
+			all := append([]string{"run", file, "--brokers", s.Addr(0), "--quiet", "--topic", "orders"}, strings.Fields(flags)...)
+			if code, _, stderr := invoke(t, t.Context(), all...); code != 0 {
+				t.Fatalf("%s: exit %d\n%s", args, code, stderr)
+			}
+		}
+		if s.Delete("orders") != stays {
+			t.Errorf("%q: the topic should stay: %v", args, stays)
+		}
+	}
+}

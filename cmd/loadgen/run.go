@@ -163,6 +163,9 @@ func (s *scenarioRun) loads(cmd *cobra.Command, file *workload.Scenario) error {
 		if err := w.Resolve(reached[w.Rate.Of]); err != nil {
 			return &failure{exitUsage, fmt.Errorf("load %s: %w", w.Name, err)}
 		}
+		if !cmd.Flags().Changed("delete") {
+			spareTopics(w, runs)
+		}
 		r, err := s.output.run(cmd.Context(), w)
 		if r != nil {
 			runs = append(runs, r)
@@ -193,6 +196,23 @@ func (s *scenarioRun) loads(cmd *cobra.Command, file *workload.Scenario) error {
 		return nil
 	}
 	return &failure{code, fmt.Errorf("loadgen: %d of %d loads failed or are void", bad, len(file.Loads))}
+}
+
+// spareTopics keeps a file from deleting topics that none of its loads has made.
+func spareTopics(w *workload.Workload, before []*result.Run) {
+	foreign := map[string]bool{}
+	for _, name := range w.TopicNames() {
+		foreign[name] = true
+	}
+	for _, r := range before {
+		for _, name := range r.Made {
+			delete(foreign, name)
+		}
+	}
+	if w.Delete && !w.Create && len(foreign) > 0 {
+		w.Delete = false
+		fmt.Fprintf(os.Stderr, "load %s: its topics were there before, and stay: --delete removes them\n", w.Name)
+	}
 }
 
 // keep writes what there is after each load, so that an end in between loses nothing.

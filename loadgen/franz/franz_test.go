@@ -259,3 +259,15 @@ func TestAbortedShare(t *testing.T) {
 		}
 	}
 }
+
+// F4: a broker that freezes shortly before the end keeps no writer in the library's full buffer.
+func TestFrozenAtTheEnd(t *testing.T) {
+	t.Parallel()
+	s := stub.ForTest(t, stub.Options{})
+	w := onStub(workload.Produce, s)
+	w.Idempotence, w.Acks, w.InFlight, w.Partitions, w.Duration = true, workload.AcksAll, 5, 1, 2*time.Second
+	s.HoldAt(1000, drainLimit+10*time.Second)
+	if r := run(t, t.Context(), w); !strings.Contains(r.Partial, "not even sent") {
+		t.Errorf("partial: %q", r.Partial)
+	}
+}

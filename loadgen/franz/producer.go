@@ -156,7 +156,11 @@ func (p *producer) run(ctx context.Context) {
 	s := w.NewSchedule(p.n, w.Connections, w.Rate.PerSecond/float64(together))
 	for ctx.Err() == nil {
 		now, due := m.Now(), m.Started()+int64(s.Peek())
-		if due >= m.End() || now > m.End()+int64(drainLimit) {
+		if due >= m.End() {
+			return
+		}
+		if now > m.End()+int64(drainLimit) {
+			p.l.overdue()
 			return
 		}
 		if due > now {

@@ -185,7 +185,9 @@ func (l *load) run(ctx context.Context) (*result.Run, error) {
 		readers.Go(func() { l.behindBacklog(reading) })
 	}
 	l.watch(ctx)
+	overdue := time.AfterFunc(drainLimit, l.overdue) // the library keeps what is idempotent for ever, and its writer
 	writers.Wait()
+	overdue.Stop()
 	l.drain(ctx)
 	stopReading()
 	readers.Wait()
@@ -257,6 +259,12 @@ func (l *load) stop(err error) {
 		time.AfterFunc(hurry, l.giveUp)
 		l.m.Stop(strings.TrimPrefix(err.Error(), "loadgen: "))
 	}
+}
+
+// overdue ends a load whose writers are not through long after the measurement: the longest waits are missing.
+func (l *load) overdue() {
+	l.stop(fmt.Errorf("loadgen: %v after the end of the measurement, messages that were due are not even sent: "+
+		"the latencies lack them", drainLimit))
 }
 
 // watch waits for the end of the measurement, and ends a load in which nothing moves (F4).

@@ -244,7 +244,9 @@ func sources(runs []*Run) map[*Run]bool {
 			continue
 		}
 		key := r.Broker.Source
-		if strings.HasPrefix(key, "pid ") {
+		if r.Target.Brokers == 1 { // by whatever way it was asked
+			key = ""
+		} else if strings.HasPrefix(key, "pid ") {
 			key = r.Host.Name + " " + key
 		}
 		if b := best[key]; b == nil || r.Broker.Seconds > b.Broker.Seconds {

@@ -67,6 +67,10 @@ func TestMergedBrokersCountOnce(t *testing.T) {
 	if v := m.Intervals[1].Broker; v.CPUSeconds != 1 || v.RSS != 2<<20 {
 		t.Fatalf("an interval's broker: %+v", v)
 	}
+	a.Target.Brokers, c.Target.Brokers = 1, 1
+	if m, err = Merge([]*Run{a, c}); err != nil || m.Broker.CPUSeconds != 2 {
+		t.Fatalf("the only broker, by its address and by its pid: %+v, %v", m.Broker, err)
+	}
 }
 
 func TestRunsApartAreSaid(t *testing.T) {

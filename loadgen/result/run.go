@@ -47,6 +47,8 @@ type Run struct {
 
 	Parts []Part `json:"parts,omitempty"` // of a merged result: what it was made of
 
+	Made []string `json:"-"` // topics that were made for it
+
 	headline Kind // of an interval log: what its lines without a tag are
 }
 
