@@ -167,6 +167,9 @@ func (b *Broker) openStorage() error {
 	n := b.journals()
 	b.cfg.Journals, b.cfg.JournalFile = n, b.cfg.journalFile(n)
 	directory, err := b.identity()
+	if err == nil {
+		err = b.noteEmptied()
+	}
 	if err != nil {
 		return err
 	}

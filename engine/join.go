@@ -15,6 +15,7 @@ import (
 	"millrace/protocol"
 	"millrace/raftmeta"
 	"millrace/segment"
+	"millrace/segment/manifest"
 )
 
 // How a broker that has peers takes its place among them, before its cores run and after they have ended.
@@ -84,13 +85,29 @@ func (b *Broker) exposed() (string, error) {
 	return string(text), err
 }
 
+// noteEmptied comes before storage is opened, which makes an emptied directory look like any other: a start may end
+// between that and its registration.
+func (b *Broker) noteEmptied() error {
+	if b.others == nil {
+		return nil
+	}
+	if _, id := b.others.Self(); id.Starts == 1 {
+		return nil
+	}
+	for _, name := range manifest.Paths(b.cfg.DataDir) {
+		if _, err := b.cfg.FS.Stat(name); !errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+	}
+	return b.markExposed(true)
+}
+
 // lossy says whether this directory may lack something that it has acknowledged. Journals that were flushed before
 // every acknowledgement are as good as a clean stop.
 func (b *Broker) lossy(id raftmeta.Identity) (bool, error) {
 	boot, err := b.exposed()
-	emptied := b.opening.OpenEpoch == 1 && id.Starts > 1
 	rebooted := boot != "" && boot != b.cfg.Cluster.Boot && !b.opening.Clean
-	return boot == exposedLost || emptied || rebooted || id.Starts == 1 && b.mayHaveLost, err
+	return boot == exposedLost || rebooted || id.Starts == 1 && b.mayHaveLost, err
 }
 
 func (b *Broker) markExposed(lost bool) error {

@@ -154,6 +154,31 @@ func TestQuorumIsRecovered(t *testing.T) {
 	check()
 }
 
+// A broker that has lost its records tells the cluster, even if a start in between got as far as opening its storage.
+func TestEmptiedBrokerSaysSo(t *testing.T) {
+	c := planTrio(t).start()
+	check := c.written("-r 3")
+	must(t, c.Stop())
+	n := c.Nodes[0]
+	for _, dir := range []string{"journal", "checkpoint", "log"} {
+		must(t, os.RemoveAll(filepath.Join(n.Data, dir)))
+	}
+	obstacle := filepath.Join(n.Data, "groups") // is listed when storage is open
+	must(t, errors.Join(os.RemoveAll(obstacle), os.WriteFile(obstacle, nil, 0o600)))
+	for _, n := range c.Nodes {
+		must(t, c.Launch(t.Context(), n))
+	}
+	await(t, "the end of its start", func() bool { return !n.Runs() })
+	if !strings.Contains(n.Log(), "storage open") {
+		t.Fatal("the start did not get as far as its storage")
+	}
+	must(t, os.Remove(obstacle))
+	c.start()
+	if check(); !strings.Contains(n.Log(), "acknowledged records may be lost here") {
+		t.Error("it does not say so")
+	}
+}
+
 func TestDamagedLeaderLosesNothing(t *testing.T) {
 	c := planTrio(t).start()
 	check := c.written("-r 3")
