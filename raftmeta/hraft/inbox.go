@@ -2,9 +2,13 @@ package hraft
 
 import (
 	"context"
+	"os"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
+
+	"millrace/raftmeta/peerport"
 )
 
 // inbox is the library's transport, but for the way that heartbeats come in. The library would carry them out beside
@@ -43,6 +47,19 @@ func (b *inbox) Consumer() <-chan raft.RPC { return b.requests }
 
 // SetHeartbeatHandler is part of raft.Transport, which leaves it to the transport whether it uses the handler.
 func (b *inbox) SetHeartbeatHandler(func(raft.RPC)) {}
+
+// TimeoutNow is part of raft.Transport. A leader refuses all commands until it returns, and dials a member for ever.
+func (b *inbox) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest,
+	_ *raft.TimeoutNowResponse) error {
+	done := make(chan error, 1)
+	go func() { done <- b.NetworkTransport.TimeoutNow(id, to, q, new(raft.TimeoutNowResponse)) }()
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(peerport.Patience):
+		return os.ErrDeadlineExceeded
+	}
+}
 
 // pass waits for the main goroutine. A request that it never gets is given up when the transport closes.
 func (b *inbox) pass(rpc raft.RPC) {

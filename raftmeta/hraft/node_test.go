@@ -333,6 +333,21 @@ func TestLeaderWithFullDiskResigns(t *testing.T) {
 		}
 	}
 	r.start(0, 1, 2).agree(raftmeta.RegisterBroker{ID: 1})
-	full[r.leader()].Store(true)
+	first := r.leader()
+	r.kill((first + 1) % 3) // it is as far as the other, and no successor
+	full[first].Store(true)
 	r.agree(topicNamed(1))
+}
+
+// A lead that is offered to a member that is away stays, and commands are taken again.
+func TestTransferToWhoIsAway(t *testing.T) {
+	r := newTrio(t).start(0, 1, 2)
+	r.same()
+	first := r.leader()
+	away := r.nodes[(first+1)%3].Load().server()
+	r.kill((first + 1) % 3)
+	if err := r.nodes[first].Load().raft().LeadershipTransferToServer(away.ID, away.Address).Error(); err == nil {
+		t.Error("it has taken the lead")
+	}
+	r.agree(raftmeta.SetFeatures{})
 }

@@ -70,12 +70,23 @@ func (n *Node) resignIfFull() {
 		return
 	}
 	o.stays = time.Now().Add(time.Second)
-	if left, err := n.o.free(); err != nil || left >= MinFree || len(n.voters()) < 2 {
+	if left, err := n.o.free(); err != nil || left >= MinFree {
 		return
 	}
 	o.stays = time.Now().Add(time.Minute)
-	n.o.Log.Warn("the disk is nearly full: another voter is asked to lead the quorum", "dir", n.o.Dir)
-	_ = n.await(n.raft().LeadershipTransfer()) // else it goes on as it can
+	for _, s := range n.servers() {
+		if s.Suffrage != raft.Voter || s.ID == n.server().ID {
+			continue
+		}
+		c, err := n.dial(s.ID, peerport.Raft, raftmeta.Route{}) // the library would as soon choose one that is away
+		if err != nil {
+			continue
+		}
+		_ = c.Close()
+		n.o.Log.Warn("the disk is nearly full: another voter is asked to lead the quorum", "dir", n.o.Dir)
+		_ = n.await(n.raft().LeadershipTransferToServer(s.ID, s.Address)) // else it goes on as it can
+		return
+	}
 }
 
 // takeOffice begins once all that earlier leaders agreed on is applied.

@@ -83,14 +83,20 @@ func (m *metaStore) CommitState(state types.PersistentState) error {
 func (m *metaStore) checkWritten(name string, tail types.SegmentInfo) error {
 	m.newest.Store(tail.ID + 1)
 	written, err := m.GetStable([]byte(writtenKey))
-	if err != nil || len(written) != 8 || binary.LittleEndian.Uint64(written) != tail.ID+1 {
+	if err != nil {
 		return err
 	}
 	file, err := os.Stat(name)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && file.Size() < int64(tail.SizeLimit) {
+	missing := errors.Is(err, fs.ErrNotExist)
+	switch {
+	case !missing && (err != nil || file.Size() >= int64(tail.SizeLimit)):
+		return err
+	case len(written) == 8 && binary.LittleEndian.Uint64(written) == tail.ID+1:
 		return fmt.Errorf("%w: %s is missing or cut", ErrLost, name)
+	case missing:
+		return nil
 	}
-	return err
+	return os.Truncate(name, int64(tail.SizeLimit)) // a crash came before it had its size, by which it is judged later
 }
 
 // Load implements types.MetaStore.

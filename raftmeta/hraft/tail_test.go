@@ -156,3 +156,22 @@ func TestNewestSnapshotIsDamaged(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// I4: a segment whose file a crash has left empty is used, and not taken for a cut one at the start after that.
+func TestSegmentWithoutItsSize(t *testing.T) {
+	dir, words := t.TempDir(), &logger{to: slog.New(slog.DiscardHandler), name: "test"}
+	for start := range uint64(3) {
+		s, err := openStore(dir, 64<<10, words)
+		if err != nil {
+			t.Fatal(start, err)
+		}
+		if names, _ := filepath.Glob(filepath.Join(dir, "*.wal")); start == 0 {
+			err = os.Truncate(names[0], 0)
+		} else {
+			err = s.StoreLog(sealed(&raft.Log{Index: start, Term: 1}))
+		}
+		if err := errors.Join(err, s.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
