@@ -4,6 +4,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 )
 
 // lobby holds the connections whose greeting is under way (I4).
@@ -16,12 +17,16 @@ type lobby struct {
 type guest struct {
 	conn net.Conn
 	host string
+	came time.Time
 }
 
-// enter lets c in. If there are too many then, the oldest of the address that has most is closed. leave says whether
-// c was spared that.
+// grace is how long a greeting is let run in a full lobby: brokers with many cores dial hundreds at once.
+const grace = 100 * time.Millisecond
+
+// enter lets c in. If there are too many then, and none leaves while it has grace, the oldest of the address that has
+// most is closed. leave says whether c was spared that.
 func (l *lobby) enter(c net.Conn) (leave func() bool) {
-	g := &guest{conn: c}
+	g := &guest{conn: c, came: time.Now()}
 	g.host, _, _ = net.SplitHostPort(c.RemoteAddr().String())
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -29,8 +34,14 @@ func (l *lobby) enter(c net.Conn) (leave func() bool) {
 		l.of = map[string]int{}
 	}
 	l.guests = append(l.guests, g)
-	if l.of[g.host]++; len(l.guests) > greetingsMax {
+	for l.of[g.host]++; len(l.guests) > greetingsMax; {
 		out := slices.MaxFunc(l.guests, func(a, b *guest) int { return l.of[a.host] - l.of[b.host] })
+		if time.Since(out.came) < grace {
+			l.mu.Unlock()
+			time.Sleep(time.Millisecond)
+			l.mu.Lock()
+			continue
+		}
 		l.remove(out)
 		_ = out.conn.Close()
 	}
