@@ -37,7 +37,10 @@ func (p *Partition) Acquire(now clock.Instant, q *Ask, l Limits) []Given {
 	if t.most <= 0 {
 		return nil
 	}
-	p.vanish(max(q.From, p.start), q.Read[0].First-1)
+	p.Counts.Archived += p.vanish(max(q.From, p.start), q.Read[0].First-1)
+	for _, r := range q.Aborted { // a state that was stored does not know of them
+		p.vanish(r.First, r.Last)
+	}
 	t.again()
 	if !t.alone && t.room() > 0 && t.last >= p.end {
 		t.fresh()
@@ -52,17 +55,18 @@ func (p *Partition) Acquire(now clock.Instant, q *Ask, l Limits) []Given {
 	return t.given
 }
 
-// vanish archives free records that the log has no more.
-func (p *Partition) vanish(first, last int64) {
+// vanish archives free records that nobody is to get, and counts them.
+func (p *Partition) vanish(first, last int64) (n uint64) {
 	if last < first || len(p.spans) == 0 {
-		return
+		return 0
 	}
 	for i, end := p.cut(first), p.cut(last+1); i < end && i < len(p.spans); i++ {
 		if s := &p.spans[i]; s.free() {
 			s.state = Archived
-			p.archived(s)
+			n += uint64(s.size())
 		}
 	}
+	return n
 }
 
 // taking is one Acquire under way.
