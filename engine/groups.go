@@ -74,13 +74,3 @@ func (t imageTopics) ByName(name string) (protocol.TopicID, int32, bool) {
 	}
 	return top.ID, int32(len(top.Partitions)), true
 }
-
-// topicDeleted removes the offsets that were committed for a deleted topic, or gives up all groups
-// with theirs.
-func (g *groupCoordinator) topicDeleted(c *Core, top *topic) {
-	if top.meta.Name == g.topic {
-		g.deleted()
-		return
-	}
-	g.Do(func(out *group.Effects) { g.rules.TopicsDeleted(c.now, []string{top.meta.Name}, out) })
-}

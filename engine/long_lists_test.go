@@ -211,3 +211,32 @@ func TestPartitionsThatAreRefused(t *testing.T) {
 		t.Errorf("%d bytes for it", n)
 	}
 }
+
+// Deleting topics costs no more because a group has offsets of them all.
+func TestDeletingTheTopicsOfAWideGroup(t *testing.T) {
+	cost := func(committed bool) time.Duration {
+		r, fd := newAdminRig(t, 1)
+		create, remove := &kmsg.CreateTopicsRequest{Version: 4}, &kmsg.DeleteTopicsRequest{Version: 4}
+		commit := &kmsg.OffsetCommitRequest{Version: 8, Group: "g", Generation: -1}
+		for i := range 3000 {
+			name := fmt.Sprint("t", i)
+			create.Topics = append(create.Topics, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: 1})
+			commit.Topics = append(commit.Topics,
+				kmsg.OffsetCommitRequestTopic{Topic: name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}})
+			remove.TopicNames = append(remove.TopicNames, name)
+		}
+		r.ask(fd, create)
+		r.ask(fd, &kmsg.FindCoordinatorRequest{Version: 6, CoordinatorKeys: []string{"g"}})
+		if committed && r.ask(fd, commit).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode != 0 {
+			t.Fatal("nothing is committed")
+		}
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		began := threadTime()
+		r.ask(fd, remove)
+		return threadTime() - began
+	}
+	if with, without := cost(true), cost(false); with > 3*without+400*time.Millisecond {
+		t.Errorf("%v with offsets, %v without", with, without)
+	}
+}

@@ -89,14 +89,6 @@ func (c *Core) tidyShares() {
 	}
 }
 
-func (s *shareTable) topicDeleted(c *Core, top *topic) {
-	if top.meta.Name == s.topic {
-		s.deleted()
-		return
-	}
-	s.Do(func(out *coord.Effects) { s.rules.TopicsDeleted(c.now, []protocol.TopicID{top.meta.ID}, out) })
-}
-
 // stateHere has this broker's share coordinator answer, on the core that has a state. then gets the answer here.
 func (c *Core) stateHere(s *stateCall, then func(c *Core, resp kmsg.Response)) {
 	home, key := c.id, s.key.String()

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"millrace/engine/coord"
 	"millrace/engine/replica"
 	"millrace/protocol"
 	"millrace/raftmeta"
@@ -129,11 +130,7 @@ func (c *Core) install(img *raftmeta.Image) {
 	t.image = img
 	c.configureStorage()
 	c.limitConns()
-	for _, meta := range d.Deleted {
-		if top := t.byID[meta.ID]; top != nil {
-			c.drop(top)
-		}
-	}
+	c.dropAll(d.Deleted)
 	for _, meta := range d.Created {
 		c.update(nil, meta)
 	}
@@ -255,18 +252,39 @@ func (c *Core) newPartition(top *topic, tp protocol.TopicPartition, lc segment.L
 	return p
 }
 
-// drop forgets a deleted topic: its logs go, parked fetches are told.
+// dropAll forgets deleted topics. Coordinators hear of them together: each time they go through all that they have.
+func (c *Core) dropAll(deleted []*raftmeta.Topic) {
+	t := &c.topics
+	var gone []*topic
+	var names []string
+	var ids []protocol.TopicID
+	for _, meta := range deleted {
+		if top := t.byID[meta.ID]; top != nil {
+			gone, names, ids = append(gone, top), append(names, meta.Name), append(ids, meta.ID)
+			delete(t.byID, meta.ID)
+			if t.byName[meta.Name] == top {
+				delete(t.byName, meta.Name)
+			}
+		}
+	}
+	if len(gone) == 0 {
+		return
+	}
+	for _, co := range []*coordinator{&c.groups.coordinator, &c.txns.coordinator, &c.shares.coordinator} {
+		if slices.Contains(names, co.topic) {
+			co.deleted()
+		}
+	}
+	c.groups.Do(func(out *coord.Effects) { c.groups.rules.TopicsDeleted(c.now, names, out) })
+	c.shares.Do(func(out *coord.Effects) { c.shares.rules.TopicsDeleted(c.now, ids, out) })
+	for _, top := range gone {
+		c.drop(top)
+	}
+}
+
+// drop ends the partitions of a deleted topic: its logs go, parked fetches are told.
 func (c *Core) drop(top *topic) {
 	t := &c.topics
-	delete(t.byID, top.meta.ID)
-	if t.byName[top.meta.Name] == top {
-		delete(t.byName, top.meta.Name)
-	}
-	c.groups.topicDeleted(c, top)
-	if top.meta.Name == c.txns.topic {
-		c.txns.deleted()
-	}
-	c.shares.topicDeleted(c, top)
 	for i := range top.parts {
 		p := top.parts[i].part
 		if p == nil {

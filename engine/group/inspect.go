@@ -65,6 +65,7 @@ func (c *Coordinator) List(states, types []string, dst []kmsg.ListGroupsResponse
 			return dst, protocol.CoordinatorLoadInProgress
 		}
 	}
+	ofType, inState := filterOf(types), filterOf(states)
 	for _, p := range c.order {
 		for _, g := range p.list {
 			l := kmsg.NewListGroupsResponseGroup()
@@ -74,7 +75,7 @@ func (c *Coordinator) List(states, types []string, dst []kmsg.ListGroupsResponse
 				l.GroupType, l.ProtocolType = g.other.types()
 				l.GroupState = g.other.state()
 			}
-			if passes(types, l.GroupType) && passes(states, l.GroupState) {
+			if ofType.passes(l.GroupType) && inState.passes(l.GroupState) {
 				dst = append(dst, l)
 			}
 		}
@@ -82,14 +83,18 @@ func (c *Coordinator) List(states, types []string, dst []kmsg.ListGroupsResponse
 	return dst, protocol.None
 }
 
-func passes(filter []string, what string) bool {
-	for _, f := range filter {
-		if strings.EqualFold(f, what) {
-			return true
-		}
+// filter is of words in lower case; an empty one lets all pass.
+type filter map[string]bool
+
+func filterOf(words []string) filter {
+	f := filter{}
+	for _, w := range words {
+		f[strings.ToLower(w)] = true
 	}
-	return len(filter) == 0
+	return f
 }
+
+func (f filter) passes(what string) bool { return len(f) == 0 || f[strings.ToLower(what)] }
 
 // Rebalances is how many rebalances of a group began here; "" means those of all groups, also
 // of such that are gone.

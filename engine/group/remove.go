@@ -208,7 +208,7 @@ func (c *Coordinator) TopicsDeleted(now clock.Now, topics []string, out *Effects
 		var r removal
 		for _, g := range p.list {
 			r.pending(g, these)
-			if g.knowsAny(topics) {
+			if g.knowsAny(gone) {
 				r.offsets(g, these)
 			}
 			if len(r.records) >= expireRecords {
@@ -221,8 +221,17 @@ func (c *Coordinator) TopicsDeleted(now clock.Now, topics []string, out *Effects
 	}
 }
 
-func (g *group) knowsAny(topics []string) bool {
-	for _, t := range topics {
+// knowsAny goes through the shorter of the two lists.
+func (g *group) knowsAny(topics map[string]bool) bool {
+	if len(g.offsets.topics) < len(topics) {
+		for t := range g.offsets.topics {
+			if topics[t] {
+				return true
+			}
+		}
+		return false
+	}
+	for t := range topics {
 		if g.offsets.topics[t] != nil {
 			return true
 		}

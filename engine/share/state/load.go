@@ -134,10 +134,14 @@ func (c *Coordinator) rewrite(e *entry, settle func(protocol.Code)) {
 // TopicsDeleted ends the states of topics that are no more.
 func (c *Coordinator) TopicsDeleted(now clock.Now, topics []protocol.TopicID, out *coord.Effects) {
 	c.begin(now, out)
+	gone := make(map[protocol.TopicID]bool, len(topics))
+	for _, id := range topics {
+		gone[id] = true
+	}
 	for id := range c.count {
 		if p := c.partitions[id]; p != nil && !p.loading {
 			for _, e := range slices.Clone(p.list) {
-				if slices.Contains(topics, e.key.Topic) {
+				if gone[e.key.Topic] {
 					c.bury(e)
 				}
 			}
