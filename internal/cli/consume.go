@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -169,10 +170,11 @@ func (c *consumption) run(ctx context.Context) error {
 		if fetches.NumRecords() == 0 && c.flags.untilEnd {
 			return Failed("no record for %v, and %d partitions are not read to their end", c.a.timeout, len(c.ends))
 		}
-		if err := c.print(fetches.Records()); err != nil {
+		records := slices.DeleteFunc(fetches.Records(), c.beyondEnd)
+		if err := c.print(records); err != nil {
 			return err
 		}
-		if err := c.commit(ctx, fetches); err != nil {
+		if err := c.commit(ctx, records); err != nil {
 			return err
 		}
 	}
@@ -186,11 +188,22 @@ func (c *consumption) done() bool {
 	return c.flags.untilEnd && len(c.ends) == 0
 }
 
-func (c *consumption) commit(ctx context.Context, fetches kgo.Fetches) error {
-	if c.flags.group == "" || fetches.NumRecords() == 0 {
+// beyondEnd is asked of each record in order, and notes the ends that are reached. What came after the command began
+// is neither printed nor committed.
+func (c *consumption) beyondEnd(r *kgo.Record) bool {
+	at := place{r.Topic, r.Partition}
+	end, bounded := c.ends[at]
+	if bounded && r.Offset+1 >= end {
+		delete(c.ends, at)
+	}
+	return c.flags.untilEnd && (!bounded || r.Offset >= end)
+}
+
+func (c *consumption) commit(ctx context.Context, records []*kgo.Record) error {
+	if c.flags.group == "" || len(records) == 0 {
 		return nil
 	}
-	if err := c.a.cl.CommitRecords(ctx, fetches.Records()...); err != nil {
+	if err := c.a.cl.CommitRecords(ctx, records...); err != nil {
 		return Failed("offsets were not committed: %s", why(err))
 	}
 	return nil
@@ -200,12 +213,7 @@ func (c *consumption) commit(ctx context.Context, fetches kgo.Fetches) error {
 func (c *consumption) print(records []*kgo.Record) error {
 	var buf []byte
 	for _, r := range records {
-		at := place{r.Topic, r.Partition}
-		end, bounded := c.ends[at]
-		if bounded && r.Offset+1 >= end {
-			delete(c.ends, at)
-		}
-		if r.Attrs.IsControl() || c.flags.untilEnd && !bounded {
+		if r.Attrs.IsControl() {
 			continue
 		}
 		c.count++

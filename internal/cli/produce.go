@@ -119,27 +119,32 @@ func (a *App) produce(
 			fmt.Fprintf(a.out, "written to %s partition %d at offset %d\n", rec.Topic, rec.Partition, rec.Offset)
 		}
 	}
-	var readErr error
-	for {
+	read := make(chan error, 1)
+	go func() { // no signal ends a read of standard input
 		rec, err := r.ReadRecord()
-		if err != nil {
-			if !errors.Is(err, io.EOF) {
-				readErr = Failed("standard input: %s", unread(err))
-			}
-			break
+		for ; err == nil && ctx.Err() == nil; rec, err = r.ReadRecord() {
+			pf.dress(rec, headers, keyed)
+			a.cl.Produce(ctx, rec, promise)
 		}
-		pf.dress(rec, headers, keyed)
-		a.cl.Produce(ctx, rec, promise)
-	}
-	if err := a.cl.Flush(ctx); err != nil {
-		return Failed("interrupted: %d records written, %d given up", written, a.cl.BufferedProduceRecords())
+		read <- err
+	}()
+	var readErr error
+	select {
+	case readErr = <-read:
+		_ = a.cl.Flush(ctx) // it fails when ctx ends
+	case <-ctx.Done():
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if failed != nil {
+	switch {
+	case ctx.Err() != nil:
+		return Failed("interrupted: %d records written, %d given up", written, a.cl.BufferedProduceRecords())
+	case failed != nil:
 		return Failed("%d records written, then: %s", written, why(failed))
+	case !errors.Is(readErr, io.EOF):
+		return Failed("standard input: %s", unread(readErr))
 	}
-	return readErr
+	return nil
 }
 
 func (pf *produceFlags) dress(rec *kgo.Record, headers []kgo.RecordHeader, keyed bool) {

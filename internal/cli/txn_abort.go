@@ -85,13 +85,17 @@ func (a *App) fence(ctx context.Context, r *txnRow) error {
 	if !r.open() {
 		return Failed("%s has no open transaction: it is %s", name, r.State)
 	}
+	committed := Failed("%s: too late, its transaction is committed", name)
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &r.ID, r.TimeoutMillis
-	for {
+	for !r.commits() {
 		if r.State == ongoing {
 			resp, err := Ask[*kmsg.InitProducerIDResponse](ctx, a, req)
 			if err != nil {
 				return err
+			}
+			if resp.ErrorCode == 0 { // an abort is answered with CONCURRENT_TRANSACTIONS
+				return Failed("%s: its transaction has ended by itself, and may be committed", name)
 			}
 			if resp.ErrorCode != kerr.ConcurrentTransactions.Code {
 				return Refused(name, resp.ErrorCode, nil)
@@ -104,7 +108,9 @@ func (a *App) fence(ctx context.Context, r *txnRow) error {
 			if len(failed) > 0 {
 				return failed[0]
 			}
-			if n := &now[0]; !n.open() || *n.Started != *r.Started || n.ProducerID != r.ProducerID {
+			if n := &now[0]; n.commits() && n.ProducerEpoch <= r.ProducerEpoch+1 { // a later one has a later epoch
+				return committed
+			} else if !n.open() || *n.Started != *r.Started || n.ProducerID != r.ProducerID {
 				return nil
 			}
 			r.State = now[0].State
@@ -115,6 +121,22 @@ func (a *App) fence(ctx context.Context, r *txnRow) error {
 			}
 		}
 	}
+	return committed
+}
+
+func (r *txnRow) commits() bool { return r.State == "PrepareCommit" || r.State == "CompleteCommit" }
+
+// coordinatorsAnswer refuses while some transactions are listed by nobody, and so look as if they hung.
+func (a *App) coordinatorsAnswer(ctx context.Context) error {
+	topics, err := a.topics(ctx, nil)
+	for i := range topics {
+		for _, p := range topics[i].Partitions {
+			if deref(topics[i].Topic) == "__transaction_state" && p.Leader < 0 {
+				return Failed("__transaction_state/%d has no leader: the transaction may be one of its", p.Partition)
+			}
+		}
+	}
+	return err
 }
 
 // abortHanging writes the marker that no coordinator will write.
@@ -171,7 +193,7 @@ func (a *App) hangingAt(ctx context.Context, at place, start int64) (*openTxn, e
 			return nil, Failed("%s: the transaction does not hang, its coordinator has it. To abort it everywhere: "+
 				"millrace txn abort %s", name, Printable(o.txn.ID))
 		}
-		return o, nil
+		return o, a.coordinatorsAnswer(ctx)
 	}
 	if len(starts) == 0 {
 		return nil, Failed("%s: no transaction is open", name)

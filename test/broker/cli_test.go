@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -156,5 +158,42 @@ func TestVersionOfTheBinary(t *testing.T) {
 	command, _ := program(t, "version")
 	if !strings.HasPrefix(flag, "millrace ") || flag != command {
 		t.Errorf("--version %q, version %q", flag, command)
+	}
+}
+
+func TestProduceEndsWhenInterrupted(t *testing.T) {
+	t.Parallel()
+	p := Start(t, "", small...)
+	cmd := exec.CommandContext(within(t, time.Minute), Binary(t), "topic", "produce", "a", "--brokers", p.Addr)
+	in, errIn := cmd.StdinPipe()
+	out, errOut := cmd.StdoutPipe()
+	must(t, errors.Join(errIn, errOut, cmd.Start()))
+	_, errIn = io.WriteString(in, "one\n")
+	_, errOut = io.CopyN(io.Discard, out, 1)
+	must(t, errors.Join(errIn, errOut, cmd.Process.Signal(os.Interrupt)))
+	if _ = cmd.Wait(); cmd.ProcessState.ExitCode() != 1 {
+		t.Errorf("it ends with %v", cmd.ProcessState)
+	}
+}
+
+// A record that comes while a reader joins its group is beyond its end, and left to the next one.
+func TestConsumeCommitsOnlyWhatItPrints(t *testing.T) {
+	t.Parallel()
+	p := Start(t, "", append(slices.Clone(small), "--set", "group.initial.rebalance.delay.ms=3000")...)
+	p.cli(t, "one\n", "topic", "produce", "a")
+	consume := strings.Fields("topic consume a -e -g reader -f %v,")
+	first := make(chan string, 1)
+	go func() {
+		_, out, _ := p.cli(t, "", consume...)
+		first <- out
+	}()
+	await(t, "the group", func() bool {
+		_, out, _ := p.cli(t, "", "group", "list")
+		return strings.Contains(out, "reader")
+	})
+	p.cli(t, "two\n", "topic", "produce", "a")
+	all := <-first
+	if _, out, errs := p.cli(t, "", consume...); all+out != "one,two," {
+		t.Errorf("%q, then %q %s", all, out, errs)
 	}
 }

@@ -35,8 +35,9 @@ func TestBindings(t *testing.T) {
 
 func TestWrongUse(t *testing.T) {
 	for line, want := range map[string]string{
-		"acl delete":          "--all",
-		"acl delete --topic=": "a name is empty",
+		"acl delete":                                                 "--all",
+		"acl delete --topic=":                                        "a name is empty",
+		"acl delete --topic t --operation=":                          "--operation is empty",
 		"acl delete --producer --topic t --group g":                  "no operation is given for the GROUP",
 		"acl create --topic t --producer":                            "--allow-principal",
 		"acl create --allow-principal a --group g --operation write": "means nothing for a GROUP",

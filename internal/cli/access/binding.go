@@ -84,6 +84,8 @@ func (o *aclFlags) bindings() (list []binding, err error) {
 			o.pattern)
 	case slices.Contains(append(o.names(), o.hosts...), ""): // an unset variable of a script would match all
 		return nil, cli.Usage("a name is empty")
+	case o.operations != nil && len(o.operations) == 0:
+		return nil, cli.Usage("--operation is empty")
 	case (o.producer || o.consumer) && len(o.topics) == 0:
 		return nil, cli.Usage("--producer and --consumer need --topic")
 	case o.consumer && len(o.groups) == 0:
