@@ -177,7 +177,7 @@ diff-random: build ## N random sequences of requests of each kind, from SEED on,
 acl-diff: build ## a million sets of ACLs against Kafka's authorizer, and every API under every grant against a real Kafka
 	go run ./test/acldiff -bin bin/millrace
 
-corrupt: build ## N damages (flipped bits, cuts, losses) of data at rest: found, or harmless, never served
+corrupt: build ## N damages (flipped bits, cuts, losses) of data at rest or in use: found, or harmless, never served
 	go run ./test/corrupt -n $(N) -bin bin/millrace
 
 .PHONY: hostile

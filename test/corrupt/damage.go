@@ -129,7 +129,7 @@ func strike(rng *rand.Rand, dir, only string) (damage, error) {
 	return d, errors.Join(err, f.Close())
 }
 
-// renewPage has the page of b in which a byte lies come anew, as from a medium: the kernel gives up the one that it has.
+// renewPage has the page of b in which a byte lies come anew, as from a medium: the kernel gives up the one it has.
 // To write into that would be a fault of memory, which a broker that has checked the page need not see.
 func renewPage(f *os.File, b []byte, at int) error {
 	size := os.Getpagesize()
