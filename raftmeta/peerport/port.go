@@ -90,7 +90,7 @@ func (p *Port) Serve(l net.Listener) {
 			if err == nil {
 				from, err = p.answer(c)
 			}
-			if !leave() || err != nil || from.Kind == Survey {
+			if !leave(err == nil) || err != nil || from.Kind == Survey {
 				_ = c.Close()
 				return
 			}
