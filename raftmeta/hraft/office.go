@@ -73,8 +73,10 @@ func (n *Node) resignIfFull() {
 	if left, err := n.o.free(); err != nil || left >= MinFree {
 		return
 	}
-	o.stays = time.Now().Add(time.Minute)
-	for _, s := range n.servers() {
+	o.stays = time.Now().Add(40 * n.c.Timeout)
+	all := n.servers()
+	next := 1 + slices.IndexFunc(all, func(s raft.Server) bool { return s.ID == n.server().ID })
+	for _, s := range slices.Concat(all[next:], all[:next]) { // in a ring, so that it comes to one with room
 		if s.Suffrage != raft.Voter || s.ID == n.server().ID {
 			continue
 		}
@@ -84,8 +86,9 @@ func (n *Node) resignIfFull() {
 		}
 		_ = c.Close()
 		n.o.Log.Warn("the disk is nearly full: another voter is asked to lead the quorum", "dir", n.o.Dir)
-		_ = n.await(n.raft().LeadershipTransferToServer(s.ID, s.Address)) // else it goes on as it can
-		return
+		if n.await(n.raft().LeadershipTransferToServer(s.ID, s.Address)) == nil {
+			return
+		}
 	}
 }
 
