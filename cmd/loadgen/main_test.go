@@ -254,7 +254,7 @@ loads:
 	for args, stays := range map[string]bool{"": false, "--only first;": true, "--only first;--delete --only second": false} {
 		for flags := range strings.SplitSeq(args, ";") {
 			all := append([]string{"run", file, "--brokers", s.Addr(0), "--quiet", "--topic", "orders"}, strings.Fields(flags)...)
-			if code, _, stderr := invoke(t, t.Context(), all...); code != 0 {
+			if code, _, stderr := invoke(t, t.Context(), all...); code != 0 && code != exitVoid {
 				t.Fatalf("%s: exit %d\n%s", args, code, stderr)
 			}
 		}

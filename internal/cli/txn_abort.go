@@ -85,17 +85,20 @@ func (a *App) fence(ctx context.Context, r *txnRow) error {
 	if !r.open() {
 		return Failed("%s has no open transaction: it is %s", name, r.State)
 	}
-	committed := Failed("%s: too late, its transaction is committed", name)
+	if r.commits() {
+		return Failed("%s: too late, its transaction is committed", name)
+	}
+	itself, aborting := Failed("%s: its transaction has ended by itself, and may be committed", name), r.State != ongoing
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &r.ID, r.TimeoutMillis
-	for !r.commits() {
+	for {
 		if r.State == ongoing {
 			resp, err := Ask[*kmsg.InitProducerIDResponse](ctx, a, req)
 			if err != nil {
 				return err
 			}
 			if resp.ErrorCode == 0 { // an abort is answered with CONCURRENT_TRANSACTIONS
-				return Failed("%s: its transaction has ended by itself, and may be committed", name)
+				return itself
 			}
 			if resp.ErrorCode != kerr.ConcurrentTransactions.Code {
 				return Refused(name, resp.ErrorCode, nil)
@@ -108,8 +111,8 @@ func (a *App) fence(ctx context.Context, r *txnRow) error {
 			if len(failed) > 0 {
 				return failed[0]
 			}
-			if n := &now[0]; n.commits() && n.ProducerEpoch <= r.ProducerEpoch+1 { // a later one has a later epoch
-				return committed
+			if n := &now[0]; !aborting && n.goesOn(r) {
+				return itself
 			} else if !n.open() || *n.Started != *r.Started || n.ProducerID != r.ProducerID {
 				return nil
 			}
@@ -121,7 +124,13 @@ func (a *App) fence(ctx context.Context, r *txnRow) error {
 			}
 		}
 	}
-	return committed
+}
+
+// goesOn says that the producer of an earlier row has not been shut out, and has committed or begun anew. Whoever comes
+// behind an abort has an epoch that is two further at least.
+func (r *txnRow) goesOn(was *txnRow) bool {
+	return r.ProducerID == was.ProducerID && r.ProducerEpoch <= was.ProducerEpoch+1 &&
+		(r.commits() || r.State == ongoing && *r.Started != *was.Started)
 }
 
 func (r *txnRow) commits() bool { return r.State == "PrepareCommit" || r.State == "CompleteCommit" }
