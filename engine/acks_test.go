@@ -124,3 +124,19 @@ func TestMaxTimeWaitsForCommit(t *testing.T) {
 		}
 	}
 }
+
+// Who has read at a successor is not told by the old leader that the log was cut.
+func TestPresentEpochEndsWithTheLog(t *testing.T) {
+	r := newRig(t, 1)
+	c := r.cores[0]
+	p := c.topics.find(protocol.TopicPartition{Topic: r.create("t", 1)})
+	both := []protocol.NodeID{c.cfg.NodeID, 9}
+	p.Leader.Install(replication.View{Self: c.cfg.NodeID, Replicas: both, ISR: both}, replication.Marks{}, 0)
+	r.send("t", 0, 1, 30_000)
+	req := &kmsg.OffsetForLeaderEpochRequest{Version: 4, ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{
+		{Topic: "t", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{}}}}}
+	got := r.ask(r.connect(0), req).(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0]
+	if high := p.Log.Marks().High; got.ErrorCode != 0 || got.EndOffset != 3 || high != 0 {
+		t.Errorf("%+v, committed up to %d", got, high)
+	}
+}

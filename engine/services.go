@@ -81,12 +81,12 @@ func (l local) Latest() protocol.Code {
 	return protocol.None
 }
 
-// EndOf is part of admin.Partition. Of the present epoch nobody has seen more than what is committed; older ones end
-// where they do, or each new leader would seem to have cut its log.
+// EndOf is part of admin.Partition. The present epoch ends with the log: a successor of which this leader does not
+// know yet may have committed all of it, and its readers would take less for a truncation.
 func (l local) EndOf(epoch int32) (int32, int64) {
 	switch {
 	case epoch == l.p.epoch:
-		return epoch, max(l.p.Log.Marks().High, l.p.Leader.EpochStart())
+		return epoch, l.p.Log.Marks().End
 	case epoch < 0 || epoch > l.p.epoch:
 		return -1, -1
 	}
