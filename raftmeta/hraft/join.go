@@ -199,10 +199,6 @@ func fenceAll(o Options, st *store, l *latch, img *raftmeta.Image) error {
 	for _, b := range img.Brokers() {
 		fence.Brokers = append(fence.Brokers, raftmeta.Member{ID: b.ID, Epoch: b.Epoch})
 	}
-	data, err := raftmeta.Encode(fence)
-	if err != nil {
-		return err
-	}
 	log, err := openLog(o, logStore{st, l}, &logger{to: o.Log, name: "raft"})
 	if err != nil {
 		return err
@@ -218,8 +214,20 @@ func fenceAll(o Options, st *store, l *latch, img *raftmeta.Image) error {
 	if err != nil {
 		return err
 	}
-	return log.StoreLog(&raft.Log{Index: snapshots[0].Index + 1, Term: term, Data: data})
+	for i, cmd := range []raftmeta.Command{fence, raftmeta.AllocateProducerIDs{Count: recoveredIDs}} {
+		data, err := raftmeta.Encode(cmd)
+		if err == nil {
+			err = log.StoreLog(&raft.Log{Index: snapshots[0].Index + 1 + uint64(i), Term: term, Data: data})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
+
+// recoveredIDs are producer ids that a recovery skips: the lost majority may have given some out without the survivor.
+const recoveredIDs = 1 << 30
 
 // recoveredTerms are skipped by a recovery. A broker that got further than the survivor must not have an entry with the
 // index and term of one that is written since: Raft takes the two for the same.

@@ -315,8 +315,8 @@ func TestRecoveryBehindAnother(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.diverge(1, img.Index())
-	if m := r.start(0).start(1, 2).same(); m.NextProducerID() != 0 {
-		t.Error("what was never agreed is applied")
+	if m := r.start(0).start(1, 2).same(); m.NextProducerID() != recoveredIDs {
+		t.Error("producer ids go on at", m.NextProducerID())
 	}
 }
 
