@@ -88,7 +88,8 @@ func (a *App) fence(ctx context.Context, r *txnRow) error {
 	if r.commits() {
 		return Failed("%s: too late, its transaction is committed", name)
 	}
-	itself, aborting := Failed("%s: its transaction has ended by itself, and may be committed", name), r.State != ongoing
+	aborting := r.State != ongoing
+	itself := Failed("%s: its transaction has ended by itself, and may be committed", name)
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &r.ID, r.TimeoutMillis
 	for {
