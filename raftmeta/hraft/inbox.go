@@ -21,6 +21,7 @@ type inbox struct {
 	raft     atomic.Pointer[raft.Raft] // nil until the library runs
 	requests chan raft.RPC             // for the main goroutine
 	answered chan raft.RPC             // a heartbeat that it has yet to hear of
+	contacts contacts
 }
 
 // newInbox passes requests on until ctx ends.

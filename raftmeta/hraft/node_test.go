@@ -276,7 +276,8 @@ func TestStalledLog(t *testing.T) {
 	}
 }
 
-// Brokers take the index in a description for all that was agreed. A leader without a majority cannot know that.
+// Brokers take the index in a description for all that was agreed. A leader without a majority of the voters cannot
+// know that, whoever else follows it.
 func TestLeaderAloneDescribesNothing(t *testing.T) {
 	r := newTrio(t)
 	for i := range r.c {
@@ -284,19 +285,16 @@ func TestLeaderAloneDescribesNothing(t *testing.T) {
 	}
 	i := r.start(0, 1, 2).leader()
 	n := r.nodes[i].Load()
+	r.until("three voters", func() bool { return len(n.voters()) == 3 })
 	describe := func() error {
 		_, err := n.askOf(n.server().ID, &Request{Describe: true}, time.Minute)
 		return err
 	}
-	if err := describe(); err != nil {
+	if err := errors.Join(n.raft().DemoteVoter(r.nodes[(i+1)%3].Load().server().ID, 0, 0).Error(), describe()); err != nil {
 		t.Fatal(err)
 	}
-	r.kill((i + 1) % 3)
-	r.kill((i + 2) % 3)
-	for granted := 0; describe() == nil; granted++ {
-		if granted == 2 { // the last answers of the two may count
-			t.Fatal("it speaks for the quorum")
-		}
+	if r.kill((i + 2) % 3); describe() == nil {
+		t.Fatal("it speaks for the quorum")
 	}
 }
 

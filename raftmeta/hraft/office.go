@@ -159,7 +159,7 @@ func (n *Node) heard(from peerport.Hello, h *Beat) (raftmeta.Lease, error) {
 	o.mu.Lock()
 	doubt := at.Sub(o.verified) > n.c.Timeout // it may have been stopped, and another one lead by now
 	o.mu.Unlock()
-	if doubt && n.await(r.VerifyLeader()) != nil {
+	if doubt && !n.verifyLeader() {
 		return raftmeta.Lease{}, errElsewhere
 	}
 	o.mu.Lock()
@@ -183,7 +183,7 @@ func (n *Node) heard(from peerport.Hello, h *Beat) (raftmeta.Lease, error) {
 // cut off does not know of its successor (the read index: Ongaro, Consensus: Bridging Theory and Practice, 6.4).
 func (n *Node) describe() (raftmeta.Members, error) {
 	o, r := &n.office, n.raft()
-	if n.await(r.VerifyLeader()) != nil || !n.inOffice() {
+	if !n.verifyLeader() || !n.inOffice() {
 		return raftmeta.Members{}, errElsewhere
 	}
 	m := raftmeta.Members{Leader: n.o.Node, Term: r.CurrentTerm(), Committed: r.CommitIndex(), Image: n.Image().Index()}
