@@ -55,6 +55,17 @@ func (c *change) finishReassignment(y Policy) {
 	c.Replicas, c.ISR, c.Adding, c.Removing = replicas, isr, nil, nil
 }
 
+// ReassignmentDue says that the next change of a partition, whichever, ends its reassignment. An election leaves it
+// so when it brings the last new replica into sync.
+func (m *Image) ReassignmentDue(t *Topic, p *Partition) bool {
+	if !p.Reassigning() || !m.Broker(p.Leader).Active() {
+		return false
+	}
+	c := change{Partition: *p}
+	c.finishReassignment(m.Policy(t))
+	return !c.Reassigning()
+}
+
 // track keeps the eligible replicas. With too few in sync nothing more is committed, so who was in sync until then
 // has it all (I7).
 func (c *change) track(wereInSync []protocol.NodeID, least int) {

@@ -16,7 +16,7 @@ type Options struct {
 	Rebalance time.Duration // leader.imbalance.check.interval.seconds; 0: never
 }
 
-// electionsMax is how many preferred leaders one command asks for, as in Kafka.
+// electionsMax is for how many partitions one command asks, as in Kafka.
 const electionsMax = 1000
 
 // Controller lasts for one term of the quorum's leader.
@@ -24,6 +24,7 @@ type Controller struct {
 	o         Options
 	sessions  map[protocol.NodeID]*session
 	rebalance clock.Instant
+	settled   uint64 // index of the last image in which no reassignment was due to end
 }
 
 // session is one start of a broker.
@@ -108,6 +109,39 @@ func (c *Controller) Step(now clock.Instant, m *raftmeta.Image) (commands []raft
 		}
 		if len(list) > 0 {
 			commands = append(commands, raftmeta.ElectLeaders{Partitions: list})
+		}
+	}
+	if m.Index() != c.settled {
+		ends := endReassignments(m)
+		if commands = append(commands, ends...); len(ends) == 0 {
+			c.settled = m.Index()
+		}
+	}
+	return commands
+}
+
+// endReassignments names the replicas in sync once more, for their leaders: the epochs make that void if anything
+// has changed meanwhile.
+func endReassignments(m *raftmeta.Image) (commands []raftmeta.Command) {
+	due := map[protocol.NodeID][]raftmeta.InSync{}
+	for _, t := range m.Topics() {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			if !m.ReassignmentDue(t, p) || len(due[p.Leader]) == electionsMax {
+				continue
+			}
+			s := raftmeta.InSync{Of: protocol.TopicPartition{Topic: t.ID, Partition: int32(i)},
+				LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
+			for _, id := range p.ISR {
+				s.ISR = append(s.ISR, raftmeta.Member{ID: id}) // only those that enter need an epoch
+			}
+			due[p.Leader] = append(due[p.Leader], s)
+		}
+	}
+	for _, b := range m.Brokers() {
+		if list := due[b.ID]; list != nil {
+			leader := raftmeta.Member{ID: b.ID, Epoch: b.Epoch}
+			commands = append(commands, raftmeta.AlterPartition{Leader: leader, Partitions: list})
 		}
 	}
 	return commands

@@ -112,3 +112,25 @@ func TestStuckImageAndPreferredLeaders(t *testing.T) {
 		t.Fatalf("%+v", f.m.Partition(tp))
 	}
 }
+
+// A partition whose brokers are lost is given to another. Its leader has no cause to name its replicas in sync.
+func TestElectionEndsReassignment(t *testing.T) {
+	f := newFleet(t, 4, 1, 1)
+	tp := protocol.TopicPartition{Topic: protocol.TopicID{1}}
+	lost := f.m.Partition(tp).Replicas
+	other := 0 + 1 + 2 + 3 - lost[0] - lost[1] - lost[2]
+	alone := func(b *raftmeta.Broker) uint64 {
+		if b.ID != other {
+			return 0
+		}
+		return f.m.Index()
+	}
+	f.pass(5*time.Second, alone)
+	f.do(raftmeta.Reassign{Partitions: []raftmeta.Target{{Of: tp, Replicas: []protocol.NodeID{other}}}})
+	f.do(raftmeta.ElectLeaders{Unclean: true, Partitions: []protocol.TopicPartition{tp}})
+	before := f.m.Index()
+	f.pass(5*time.Second, alone)
+	if p := f.m.Partition(tp); p.Reassigning() || p.Leader != other || len(p.Replicas) != 1 || f.m.Index() != before+1 {
+		t.Fatalf("after %d commands: %+v", f.m.Index()-before, p)
+	}
+}
