@@ -11,8 +11,8 @@ import (
 	"millrace/segment/journal"
 )
 
-// The reserve is space for the next start: on a full disk that one still needs a journal
-// file for every core and for a new manifest. It is a file of zeros that nobody reads.
+// The reserve is space for the next starts: on a full disk each still needs a journal file for every core, and a new
+// manifest. It is a file of zeros that nobody reads. A start takes half of it: what that leaves free goes to segments.
 type reserve struct {
 	have bool
 	busy bool // a job makes it
@@ -20,7 +20,7 @@ type reserve struct {
 
 // reserveRoom is how many times its size must be free for the reserve to be made: what
 // is left belongs to records first.
-const reserveRoom = 4
+const reserveRoom = 2
 
 func reserveName(journals string) string { return filepath.Join(journals, "reserve") }
 
@@ -31,25 +31,40 @@ func (o *Options) reserves() []string {
 }
 
 func (o *Options) reserveSize(cores int) int64 {
-	return int64(cores)*min(o.JournalFile, journal.FirstFile) + 16*block
+	return 2 * startRoom(cores, min(o.JournalFile, journal.FirstFile))
 }
+
+func startRoom(cores int, file int64) int64 { return int64(cores)*file + 16*block }
 
 // StartRoom is how much space a start of so many cores wants for its journals: with less it
 // makes do with smaller ones.
-func StartRoom(cores int) int64 { return int64(cores)*journal.FirstFile + 16*block }
+func StartRoom(cores int) int64 { return startRoom(cores, journal.FirstFile) }
 
-// yieldReserve gives the reserve up if the disk has less left than this start may need.
+// yieldReserve takes from the reserve if the disk has less left than this start may need.
 func (op *opening) yieldReserve() error {
 	for _, dir := range op.o.reserves() {
 		free, err := op.o.FS.Free(dir)
-		if err != nil || free >= op.o.reserveSize(op.cores) {
+		if err != nil || free >= op.o.reserveSize(op.cores)/2 {
 			continue // what is missing will say so itself
 		}
-		if err := op.o.FS.Remove(reserveName(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		err = halveReserve(op.o.FS, reserveName(dir), startRoom(op.cores, minJournalFile))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("segment: %w", err)
 		}
 	}
 	return nil
+}
+
+// halveReserve removes all of it where half would be less than least, or the file system cannot cut it.
+func halveReserve(files vfs.FS, name string, least int64) error {
+	if f, err := files.Open(name, vfs.ReadWrite, false); err == nil {
+		size, err := f.Size()
+		halved := err == nil && size/2 >= least && f.Truncate(floor(size/2)) == nil
+		if f.Close() == nil && halved {
+			return nil
+		}
+	}
+	return files.Remove(name)
 }
 
 // keepReserve has the reserve made when it is missing and there is room for it.
@@ -83,7 +98,7 @@ func makeReserve(files vfs.FS, dir string, size int64) bool {
 	if err != nil {
 		return false
 	}
-	err = f.Truncate(0) // one of another number of cores
+	err = f.Truncate(0) // one of another size
 	if err == nil {
 		err = f.Preallocate(0, size)
 	}

@@ -2,7 +2,6 @@ package segment
 
 import (
 	"bytes"
-	"path/filepath"
 	"testing"
 
 	"millrace/segment/journal"
@@ -37,15 +36,10 @@ func TestStopAndStartOnFullDisk(t *testing.T) {
 	r := newRig(t, 10)
 	r.topic(1, 1, DefaultConfig())
 	r.open()
-	reserve := filepath.Base(reserveName(journal.Dir(r.o.Dir)))
 	r.settle()
 	has := func() bool {
-		for _, n := range r.list(journal.Dir(r.o.Dir)) {
-			if n == reserve {
-				return true
-			}
-		}
-		return false
+		info, err := r.fs.Stat(reserveName(journal.Dir(r.o.Dir)))
+		return err == nil && info.Size() == r.shards[0].o.reserveSize(r.cores)
 	}
 	if !has() {
 		t.Fatal("no reserve")
@@ -95,6 +89,33 @@ func TestStopAndStartOnFullDisk(t *testing.T) {
 		t.Fatal("bytes differ after healing")
 	}
 	r.stop()
+}
+
+// Who finds a full disk may restart the broker more than once before making room. Each run leaves entries in its
+// journal file, so that the next needs another.
+func TestStartsInARowOnFullDisk(t *testing.T) {
+	r := newRig(t, 10)
+	r.o.JournalFile, r.o.JournalMax = journal.FirstFile, 3*journal.FirstFile
+	r.topic(1, 1, DefaultConfig())
+	r.open()
+	r.settle()
+	r.fillDisk(r.fill(30, 4000))
+	for start := range int64(6) {
+		r.crash(false)
+		r.fs.SetCapacity(r.fs.Used())
+		r.open()
+		r.fs.SetCapacity(r.fs.Used())
+		s, l := r.shards[0], r.log(firstTP)
+		if l.Marks().Start != start {
+			t.Fatalf("start %d: the log begins at %d", start, l.Marks().Start)
+		}
+		s.SetStart(l, start+1)
+		for range 100 {
+			r.turn()
+			r.perform(len(r.waiting))
+		}
+	}
+	r.crash(false)
 }
 
 // A start on a full disk with more cores than the reserve was made for: each begins with a
