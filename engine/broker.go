@@ -19,6 +19,7 @@ import (
 
 	"millrace/engine/coord"
 	"millrace/internal/arena"
+	"millrace/internal/clock"
 	"millrace/internal/sched"
 	"millrace/internal/vfs"
 	"millrace/netio"
@@ -337,7 +338,11 @@ func (b *Broker) LimitMemory(bytes int64) {
 // Stop ends the broker cleanly: no new connections, requests in flight finish,
 // everything is flushed.
 func (b *Broker) Stop(ctx context.Context) error {
-	b.beginStop()
+	handover := clock.Longest
+	if end, has := ctx.Deadline(); has {
+		handover = time.Until(end) / 2 // the rest is for requests and storage
+	}
+	b.beginStop(handover)
 	for _, d := range b.drivers {
 		select {
 		case <-d.done:
@@ -352,9 +357,13 @@ func (b *Broker) Stop(ctx context.Context) error {
 	return b.release()
 }
 
-func (b *Broker) beginStop() {
+// beginStop gives other brokers and clients so long at most to do without this one.
+func (b *Broker) beginStop(handover time.Duration) {
 	if b.others != nil {
-		b.cores[0].inbox.Post((*Core).leave)
+		b.cores[0].inbox.Post(func(c *Core) {
+			c.member.stopBy = c.now.Mono.Add(handover)
+			c.leave()
+		})
 		return
 	}
 	for _, c := range b.cores {

@@ -27,6 +27,7 @@ type membership struct {
 	// Of core 0.
 	next    clock.Instant // heartbeat
 	leaving clock.Instant // it waits so long for the others to take over; 0: it stays
+	stopBy  clock.Instant // the cores stop then, however long sessions are
 	left    bool
 	joined  func() // is told once when clients may come
 }
@@ -119,7 +120,7 @@ func (c *Core) leased(sent clock.Instant, l raftmeta.Lease) {
 func (c *Core) leave() {
 	m := &c.member
 	if m.leaving == 0 {
-		m.leaving = c.now.Mono.Add(leavePatience * c.cfg.Cluster.Session)
+		m.leaving = min(c.now.Mono.Add(leavePatience*c.cfg.Cluster.Session), m.stopBy)
 		c.timers.after(m.leaving, func(c *Core) { c.stopAll(0) })
 	}
 	if m.left || c.now.Mono >= m.lease { // nobody is there to take over
@@ -139,7 +140,7 @@ func (c *Core) leave() {
 func (c *Core) stopAll(after time.Duration) {
 	if !c.member.left {
 		c.member.left = true
-		c.linger(c.now.Mono.Add(after))
+		c.linger(min(c.now.Mono.Add(after), c.member.stopBy))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"millrace/engine/conn"
 	"millrace/engine/replica"
 	"millrace/internal/arena"
+	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/segment"
 )
@@ -157,7 +158,7 @@ func (s *SimBroker) Move(topic string, partition int32, core int, done func(err 
 }
 
 // Stop begins a clean end. Cores are stepped on until they have ended; then Close.
-func (s *SimBroker) Stop() { s.b.beginStop() }
+func (s *SimBroker) Stop() { s.b.beginStop(clock.Longest) }
 
 // Replica is this broker's of a partition; nil: it has none, or it is between two cores.
 func (s *SimBroker) Replica(tp protocol.TopicPartition) (r *replica.Replica, core int) {

@@ -240,6 +240,7 @@ func TestRollingRestartFailsNoRecord(t *testing.T) {
 func TestLeavingBrokerWaitsForItsClients(t *testing.T) {
 	c := planTrio(t)
 	c.Settings["broker.session.timeout.ms"] = "300000" // far longer than this test waits
+	c.Nodes[0].Args = []string{"--stop-timeout", "10m"}
 	must(t, c.start().Create(t.Context(), "plain", 6))
 	leaver := c.Nodes[0]
 	client, err := wire.Dial(leaver.Addr, time.Minute)
@@ -263,9 +264,25 @@ func TestLeavingBrokerWaitsForItsClients(t *testing.T) {
 	}
 }
 
+func TestLeavingBrokerKeepsItsStopTimeout(t *testing.T) {
+	c := planTrio(t)
+	c.Settings["broker.session.timeout.ms"] = "300000"
+	c.Nodes[0].Args = []string{"--stop-timeout", "20s"}
+	client, err := wire.Dial(c.start().Nodes[0].Addr, time.Minute)
+	must(t, err)
+	defer client.Close()
+	_, err = client.Ask(&kmsg.ApiVersionsRequest{})
+	must(t, err)
+	c.Nodes[0].Signal(syscall.SIGTERM)
+	if code, err := c.Nodes[0].Wait(time.Minute); code != 0 || err != nil {
+		t.Errorf("beside a client that stays it ends with %d, %v", code, err)
+	}
+}
+
 func TestLeavingBrokerIsNamedWhileItLeads(t *testing.T) {
 	c := planTrio(t)
 	c.Settings["broker.session.timeout.ms"] = "300000"
+	c.Nodes[0].Args = []string{"--stop-timeout", "10m"}
 	check := c.start().written("-r 1")
 	client, err := wire.Dial(c.Nodes[0].Addr, time.Minute)
 	must(t, err)
