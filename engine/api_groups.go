@@ -64,14 +64,17 @@ func (c *Core) syncGroup(rq *request.Request, req *kmsg.SyncGroupRequest) {
 }
 
 func (c *Core) heartbeat(rq *request.Request, req *kmsg.HeartbeatRequest) {
+	rq.LimitWait()
 	toGroup(c, rq, req.Group, req, (*group.Coordinator).Heartbeat)
 }
 
 func (c *Core) leaveGroup(rq *request.Request, req *kmsg.LeaveGroupRequest) {
+	rq.LimitWait()
 	toGroup(c, rq, req.Group, req, (*group.Coordinator).Leave)
 }
 
 func (c *Core) consumerHeartbeat(rq *request.Request, req *kmsg.ConsumerGroupHeartbeatRequest) {
+	rq.LimitWait()
 	cl := consumer.Client{ID: rq.ClientID, Host: "/" + rq.Host}
 	if rq.Rights != nil {
 		cl.Describes = rq.Rights.Describes
@@ -87,10 +90,15 @@ func (c *Core) offsetCommit(rq *request.Request, req *kmsg.OffsetCommitRequest) 
 		return len(t.Partitions) == 0 // not answered, as in Kafka
 	})
 	if c.groups.hasTopic() {
-		toGroup(c, rq, req.Group, rq, commitOffsets)
+		c.commitAt(rq, req.Group)
 		return
 	}
-	c.groups.ensureTopic(c, func(c *Core) { toGroup(c, rq, req.Group, rq, commitOffsets) })
+	c.groups.ensureTopic(c, func(c *Core) { c.commitAt(rq, req.Group) })
+}
+
+func (c *Core) commitAt(rq *request.Request, name string) {
+	rq.LimitWait()
+	toGroup(c, rq, name, rq, commitOffsets)
 }
 
 func commitOffsets(g *group.Coordinator, now clock.Now, tok group.Token, rq *request.Request, out *group.Effects) {
@@ -101,6 +109,7 @@ func (c *Core) offsetDelete(rq *request.Request, req *kmsg.OffsetDeleteRequest) 
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.OffsetDeleteRequestTopic) bool {
 		return len(t.Partitions) == 0
 	})
+	rq.LimitWait()
 	toGroup(c, rq, req.Group, req, (*group.Coordinator).DeleteOffsets)
 }
 

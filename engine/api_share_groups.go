@@ -84,6 +84,7 @@ func (c *Core) shareGroupHeartbeat(rq *request.Request, req *kmsg.ShareGroupHear
 	}
 	home, client := c.id, group.Client{ID: rq.ClientID, Host: "/" + rq.Host}
 	c.groups.ensureTopic(c, func(c *Core) {
+		rq.LimitWait()
 		c.call(c.groups.coreOf(c, req.GroupID), func(on *Core) {
 			var begin *shares.Begin
 			on.askShares(shareAsk{

@@ -67,6 +67,7 @@ func (c *Core) streamsHeartbeat(rq *request.Request, req *kmsg.StreamsGroupHeart
 		rq.Answer(resp)
 		return
 	}
+	rq.LimitWait()
 	home, client := c.id, streams.Client{ID: rq.ClientID, Host: "/" + rq.Host}
 	c.call(c.groups.coreOf(c, req.Group), func(on *Core) {
 		client.Creates = func(topic string) bool {

@@ -29,6 +29,7 @@ func (c *Core) txnOffsetCommit(rq *request.Request, req *kmsg.TxnOffsetCommitReq
 					reply(on.refuseOffsets(req, txn.OffsetsCode(rq.Version, code)))
 					return
 				}
+				on.call(home, func(*Core) { rq.LimitWait() }) // not sooner: the client's next commit might overtake it
 				on.groups.Ask(on.groupReply(rq, req.Group, reply), func(tok group.Token, out *group.Effects) {
 					on.groups.rules.CommitInTxn(on.now, tok, t, req, out)
 				})

@@ -5,6 +5,7 @@ import (
 
 	"millrace/engine/admin"
 	"millrace/engine/coord"
+	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/protocol/batch"
 	"millrace/raftmeta"
@@ -28,6 +29,14 @@ func (c *Core) runtimeOf(topic string, machine coord.Machine) *coord.Runtime {
 		Ordered: topic == admin.TransactionsTopic && c.others == nil, Whole: topic == admin.SharesTopic,
 		FS: c.cfg.FS, Dir: c.cfg.DataDir, Directory: c.directory.storage, Log: c.log,
 	}, services{c}, machine)
+}
+
+// commitTimeout is how long groups' clients wait for replicas; 0: there are none.
+func (c *Core) commitTimeout() time.Duration {
+	if c.others == nil {
+		return 0
+	}
+	return clock.Millis(int64(c.cfg.Groups.CommitTimeoutMs))
 }
 
 // coordinatorOf is whose records a partition has, nil: those of none.

@@ -94,7 +94,8 @@ func newCore(p parts) *Core {
 	c.net = c.newConns()
 	c.requests = request.Core{
 		Net: c.net, Stats: &c.stats, Log: c.log, Seldom: &c.seldom, Audit: &c.audit,
-		Now: func() clock.Instant { return c.now.Mono }, Work: services{c}.Work,
+		Now: func() clock.Instant { return c.now.Mono }, Work: services{c}.Work, After: services{c}.After,
+		CommitTimeout: c.commitTimeout(),
 	}
 	c.audit = audit.Log{Acts: p.cfg.Audit != nil, Now: c.requests.Now, After: services{c}.After}
 	for _, l := range p.bound {

@@ -43,6 +43,7 @@ func newGroupRules(c *Core) *group.Coordinator {
 		MaxSize:           int(gc.MaxSize),
 		OffsetMetadataMax: int(gc.OffsetMetadataMaxBytes),
 		OffsetsRetention:  clock.Millis(int64(gc.OffsetsRetentionMinutes) * 60_000),
+		CommitTimeout:     c.commitTimeout(),
 		RetentionCheck:    clock.Millis(gc.OffsetsRetentionCheckMs),
 		BatchMax:          func() int { return c.batchMax(c.topics.byName[admin.OffsetsTopic]) },
 		Memory:            int(memory) / max(c.cfg.Journals, 1), // cores that have groups

@@ -35,6 +35,7 @@ type Options struct {
 	OffsetMetadataMax int           // offset.metadata.max.bytes
 	OffsetsRetention  time.Duration // offsets.retention.minutes
 	RetentionCheck    time.Duration // offsets.retention.check.interval.ms
+	CommitTimeout     time.Duration // offsets.commit.timeout.ms; 0: there is none
 	BatchMax          func() int    // max.message.bytes of __consumer_offsets, as it is now
 	Memory            int           // bytes that the groups may hold, by estimate
 	Seed              uint64        // of the member ids

@@ -120,6 +120,25 @@ func (c *Coordinator) append(p *partition, records []Record, done func(protocol.
 	return b
 }
 
+// appendAwaited is append for the record of a classic group for which JoinGroup or SyncGroup wait, whose clients may
+// have minutes of patience. After CommitTimeout done hears of a failure, though the record may yet be stored: the
+// group's next one takes its place.
+func (c *Coordinator) appendAwaited(p *partition, r Record, done func(protocol.Code)) {
+	over := false
+	limit := &timer{fire: func() {
+		over = true
+		done(protocol.RequestTimedOut)
+	}}
+	if c.o.CommitTimeout > 0 {
+		c.arm(limit, c.o.CommitTimeout)
+	}
+	c.append(p, []Record{r}, func(code protocol.Code) {
+		if c.timers.cancel(limit); !over {
+			done(code)
+		}
+	})
+}
+
 func (c *Coordinator) send(p *partition, records []Record, b *batch) {
 	b.size = 0
 	for i := range records {

@@ -8,6 +8,6 @@
 //
 // Invariant:
 //
-//	I1  Answer is called once, on the core that got the request. It does nothing when the
-//	    connection is gone.
+//	I1  Answer is called once, on the core that got the request. It sends nothing when the
+//	    connection is gone, or the request has timed out.
 package request

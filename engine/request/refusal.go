@@ -9,13 +9,14 @@ import (
 	"millrace/protocol"
 )
 
-// Refusal is the answer to a request that administers the cluster, none of which is carried out. It has the code and
+// Refusal is the answer to a request that changes the cluster or a group, and fails as a whole. It has the code and
 // Kafka's words for it wherever clients look: at its top, at each of its items, or both.
 func Refusal(req kmsg.Request, code protocol.Code) kmsg.Response {
 	resp := req.ResponseKind()
 	listTopics(req, resp)
 	listPartitions(req, resp)
 	listRights(req, resp)
+	listGroups(req, resp)
 	codesOf[resp.Key()].set(reflect.ValueOf(resp).Elem(), code, new(code.Message()))
 	return resp
 }
@@ -129,6 +130,32 @@ func listRights(req kmsg.Request, resp kmsg.Response) {
 				rp := Add(&r.Entity)
 				rp.Type, rp.Name = part.Type, part.Name
 			}
+		}
+	}
+}
+
+// listGroups does so for what changes groups or their offsets.
+func listGroups(req kmsg.Request, resp kmsg.Response) {
+	switch resp := resp.(type) {
+	case *kmsg.OffsetCommitResponse:
+		for _, t := range req.(*kmsg.OffsetCommitRequest).Topics {
+			rt := Add(&resp.Topics)
+			rt.Topic, rt.TopicID = t.Topic, t.TopicID
+			for _, p := range t.Partitions {
+				Add(&rt.Partitions).Partition = p.Partition
+			}
+		}
+	case *kmsg.TxnOffsetCommitResponse:
+		for _, t := range req.(*kmsg.TxnOffsetCommitRequest).Topics {
+			rt := Add(&resp.Topics)
+			rt.Topic = t.Topic
+			for _, p := range t.Partitions {
+				Add(&rt.Partitions).Partition = p.Partition
+			}
+		}
+	case *kmsg.DeleteGroupsResponse:
+		for _, name := range req.(*kmsg.DeleteGroupsRequest).Groups {
+			Add(&resp.Groups).Group = name
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package request
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/audit"
@@ -23,9 +25,13 @@ type Core struct {
 	Audit  *audit.Log
 	Now    func() clock.Instant
 	Work   func(run func() any, then func(v any)) // has a helper run something
+	After  func(at clock.Instant, then func())
 
-	frame   []byte // in which answers are encoded
-	commits spare.Structs[commit]
+	CommitTimeout time.Duration // see LimitWait; 0: there is none
+
+	frame    []byte // in which answers are encoded
+	commits  spare.Structs[commit]
+	timeouts timeouts
 }
 
 // Request is one request.
@@ -43,6 +49,7 @@ type Request struct {
 	core        *Core
 	to          conn.Ref
 	in          *commit // that it is part of, or nil
+	timeout     timeout
 }
 
 // Decode makes a request of a frame; nil: it cannot be read, and its connection ends. The handler may
@@ -87,11 +94,23 @@ func (rq *Request) Mutate(partitions int, strict bool) (may bool) {
 // Answer sends resp, whose version is set to the request's.
 func (rq *Request) Answer(resp kmsg.Response) {
 	rq.tellChanges(resp)
-	rq.send(resp)
+	rq.finish(resp)
 }
 
 // Deny is Answer for a request that no handler has seen: it has changed nothing.
-func (rq *Request) Deny(resp kmsg.Response) { rq.send(resp) }
+func (rq *Request) Deny(resp kmsg.Response) { rq.finish(resp) }
+
+func (rq *Request) finish(resp kmsg.Response) {
+	if rq.timeout.place.In() {
+		rq.core.timeouts.waiting.Remove(&rq.timeout.place)
+	}
+	if !rq.timeout.over {
+		rq.send(resp)
+	}
+	if rq.in != nil {
+		rq.core.recycle(rq.in)
+	}
+}
 
 func (rq *Request) amend(resp kmsg.Response) {
 	if rq.Amend != nil {
@@ -114,9 +133,6 @@ func (rq *Request) send(resp kmsg.Response) {
 	frame := rq.encode(rq.core.frame[:0], resp, rq.core.Net.ThrottleMillis(rq.Conn()))
 	rq.respond(frame, codes)
 	rq.core.keep(frame)
-	if rq.in != nil {
-		rq.core.recycle(rq.in)
-	}
 }
 
 func (rq *Request) respond(frame []byte, codes []protocol.Code) {
