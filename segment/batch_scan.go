@@ -218,7 +218,16 @@ const smallBatch, prefetchAhead = 1 << 10, 4 << 10
 // prefetch asks for as many bytes further on as the batch has that the window begins with.
 func (w *batchScan) prefetch(size int64) {
 	if 0 < size && size < smallBatch && len(w.b) >= prefetchAhead+smallBatch {
-		bulk.Expect(w.b[prefetchAhead:], int(size))
+		bulk.PrefetchRead(w.b[prefetchAhead:][:size])
+	}
+}
+
+// prefetchBorder is for a check of larger ones, which reads only the blocks in which they meet (bulk.Sums). It asks for
+// that behind the next batch, if this is as large.
+func (w *batchScan) prefetchBorder(size int64) {
+	at := (w.at+2*size)&^(bulk.SumBlock-1) - w.at
+	if size >= smallBatch && at+bulk.SumBlock <= int64(len(w.b)) {
+		bulk.PrefetchRead(w.b[at:][:bulk.SumBlock])
 	}
 }
 
@@ -281,6 +290,7 @@ func (w *batchScan) check(h *batchAt) bool {
 			return false
 		}
 		w.prefetch(size)
+		w.prefetchBorder(size)
 		met = met || pos == h.pos
 		run.Batch(v)
 		if pos < w.tail && w.crc(pos+batchFirst, size-batchFirst) != v.CRC() {

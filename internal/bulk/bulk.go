@@ -39,3 +39,6 @@ func PrefetchEnd[T any](s []T) {
 		ask(unsafe.Pointer(&s[0]), uintptr(len(s))*unsafe.Sizeof(s[0]))
 	}
 }
+
+// PrefetchRead asks for bytes that will soon be read, without waiting for them.
+func PrefetchRead(b []byte) { askToRead(b) }

@@ -49,6 +49,17 @@ func crc(sum uint32, b []byte) uint32 {
 	return ^words(foldNarrow(^sum, &b[0], n, &factors), b[n:])
 }
 
+// sumBlocks takes the first sums of SumsOf, and says how many. Blocks are too short to be folded, but four at a time
+// keep the unit for CRCs busy.
+func sumBlocks(s Sums, b []byte) int {
+	n := len(s) &^ 3
+	if !folds || n == 0 {
+		return 0
+	}
+	sumFours(&s[0], &b[0], n)
+	return n
+}
+
 // copyBlocks copies the first bytes past the caches, so that what they replace is not read first.
 func copyBlocks(dst, src []byte) int {
 	if !cpu.X86.HasAVX2 || len(dst) < copyLeast {
@@ -74,6 +85,12 @@ func ask(p unsafe.Pointer, n uintptr) {
 	}
 }
 
+func askToRead(b []byte) {
+	if len(b) > 0 {
+		prefetchRead(&b[0], len(b))
+	}
+}
+
 // extendedFeatures is ECX of CPUID's leaf 7.
 func extendedFeatures() uint32
 
@@ -92,6 +109,11 @@ func fold(state uint32, p *byte, n int, factors *[2]uint64) uint32
 //go:noescape
 func foldNarrow(state uint32, p *byte, n int, factors *[2]uint64) uint32
 
+// sumFours sums n times SumBlock bytes, where n is a positive multiple of four.
+//
+//go:noescape
+func sumFours(sums *uint32, p *byte, n int)
+
 // stream takes one whole block or more; dst begins a cache line.
 //
 //go:noescape
@@ -105,3 +127,8 @@ func fence()
 //
 //go:noescape
 func prefetch(p *byte, n int)
+
+// prefetchRead asks for them to read them.
+//
+//go:noescape
+func prefetchRead(p *byte, n int)

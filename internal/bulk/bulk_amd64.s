@@ -1,3 +1,4 @@
+#include "go_asm.h"
 #include "textflag.h"
 
 // func extendedFeatures() uint32
@@ -173,4 +174,59 @@ one:
 
 done:
 	MOVL AX, ret+32(FP)
+	RET
+
+#define FOUR_WORDS(at) \
+	CRC32Q (0*const_SumBlock+at)(SI), R8;  \
+	CRC32Q (1*const_SumBlock+at)(SI), R9;  \
+	CRC32Q (2*const_SumBlock+at)(SI), R10; \
+	CRC32Q (3*const_SumBlock+at)(SI), R11
+
+#define PUT_SUM(r, at) \
+	NOTL r; \
+	MOVL r, at(DI)
+
+// func sumFours(sums *uint32, p *byte, n int)
+TEXT ·sumFours(SB), NOSPLIT, $0-24
+	MOVQ sums+0(FP), DI
+	MOVQ p+8(FP), SI
+	MOVQ n+16(FP), CX
+	LEAQ (8*const_SumBlock)(SI), DX // the memory sees one stream, which is so far ahead
+
+four:
+	MOVL $-1, R8
+	MOVL R8, R9
+	MOVL R8, R10
+	MOVL R8, R11
+	LEAQ const_SumBlock(SI), BX
+
+line:
+	PREFETCHT0 (DX)
+	FOUR_WORDS(0)
+	FOUR_WORDS(8)
+	ADDQ       $64, DX
+	ADDQ       $16, SI
+	CMPQ       SI, BX
+	JNE        line
+
+	PUT_SUM(R8, 0)
+	PUT_SUM(R9, 4)
+	PUT_SUM(R10, 8)
+	PUT_SUM(R11, 12)
+	ADDQ $16, DI
+	ADDQ $(3*const_SumBlock), SI
+	SUBQ $4, CX
+	JNE  four
+	RET
+
+// func prefetchRead(p *byte, n int)
+TEXT ·prefetchRead(SB), NOSPLIT, $0-16
+	MOVQ p+0(FP), SI
+	MOVQ n+8(FP), CX
+
+line:
+	PREFETCHT0 (SI)
+	ADDQ       $64, SI
+	SUBQ       $64, CX
+	JG         line
 	RET

@@ -9,6 +9,8 @@ import (
 
 func crc(sum uint32, b []byte) uint32 { return crc32.Update(sum, castagnoli, b) }
 
+func sumBlocks(Sums, []byte) int { return 0 }
+
 func copyBlocks(_, _ []byte) int { return 0 }
 
 func fence() {}
@@ -16,3 +18,5 @@ func fence() {}
 func expect([]byte) {}
 
 func ask(unsafe.Pointer, uintptr) {}
+
+func askToRead([]byte) {}

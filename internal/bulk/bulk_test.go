@@ -41,9 +41,9 @@ func TestAsTheStandardLibrary(t *testing.T) {
 
 func TestSums(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
-	all := noise(9*sumBlock + 77)
-	near := func() int { return min(max(r.IntN(11)*sumBlock+r.IntN(5)-2+r.IntN(2)*r.IntN(sumBlock), 0), len(all)) }
-	for _, s := range []Sums{SumsOf(all), SumsOf(all[:3*sumBlock+1]), nil} {
+	all := noise(9*SumBlock + 77)
+	near := func() int { return min(max(r.IntN(11)*SumBlock+r.IntN(5)-2+r.IntN(2)*r.IntN(SumBlock), 0), len(all)) }
+	for _, s := range []Sums{SumsOf(all), SumsOf(all[:3*SumBlock+1]), nil} {
 		for range 5000 {
 			a, b, sum := near(), near(), r.Uint32()
 			from, to := min(a, b), max(a, b)
@@ -53,7 +53,7 @@ func TestSums(t *testing.T) {
 		}
 	}
 	s, want := SumsOf(all), CRC(0, all[1:])
-	clear(all[sumBlock : 9*sumBlock])
+	clear(all[SumBlock : 9*SumBlock])
 	if s.CRC(0, all[1:], 1) != want {
 		t.Error("whole blocks were read again")
 	}
@@ -72,14 +72,17 @@ func TestFaults(t *testing.T) {
 	}
 	for n := range 4096 {
 		CRC(0, mem[size-n:size])
+		SumsOf(mem[size-4*n : size])
 	}
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if _, fault := recover().(interface{ Addr() uintptr }); !fault {
-			t.Error("no fault")
-		}
-	}()
-	CRC(0, mem)
+	faults := func(read func()) (fault bool) {
+		defer func() { _, fault = recover().(interface{ Addr() uintptr }) }()
+		read()
+		return false
+	}
+	if !faults(func() { CRC(0, mem) }) || !faults(func() { SumsOf(mem) }) {
+		t.Error("no fault")
+	}
 }
 
 // Prefetches are given what may be absent, empty or full, and must not read it.
@@ -94,6 +97,7 @@ func TestPrefetchesTouchNothing(t *testing.T) {
 		Prefetch((*[4096]byte)(mem))
 		for _, s := range [][]byte{nil, mem[:0], mem[:1], mem, mem[4096:]} {
 			PrefetchEnd(s)
+			PrefetchRead(s)
 		}
 	}); n > 0 {
 		t.Errorf("%v allocations", n)

@@ -6,35 +6,35 @@ import "hash/crc32"
 // lies in its first and last block is read again. nil: none are known, and all is read.
 type Sums []uint32
 
-// sumBlock is that block: a page, so that sums take a thousandth of what they stand for.
-const sumBlock = 4096
+// SumBlock is that block: so much of each batch is read twice, and sums take 0.4 % of what they stand for.
+const SumBlock = 1024
 
 // SumsOf reads b.
 func SumsOf(b []byte) Sums {
-	s := make(Sums, len(b)/sumBlock)
-	for i := range s {
-		s[i] = CRC(0, b[i*sumBlock:][:sumBlock])
+	s := make(Sums, len(b)/SumBlock)
+	for i := sumBlocks(s, b); i < len(s); i++ {
+		s[i] = CRC(0, b[i*SumBlock:][:SumBlock])
 	}
 	return s
 }
 
 // CRC carries a sum on over b, which lies off bytes into what the sums were taken of.
 func (s Sums) CRC(sum uint32, b []byte, off int) uint32 {
-	first, end := (off+sumBlock-1)/sumBlock, min((off+len(b))/sumBlock, len(s))
+	first, end := (off+SumBlock-1)/SumBlock, min((off+len(b))/SumBlock, len(s))
 	if first >= end {
 		return CRC(sum, b)
 	}
-	sum = CRC(sum, b[:first*sumBlock-off])
+	sum = CRC(sum, b[:first*SumBlock-off])
 	for _, next := range s[first:end] {
 		sum = shifted[0][byte(sum)] ^ shifted[1][byte(sum>>8)] ^ shifted[2][byte(sum>>16)] ^ shifted[3][sum>>24] ^ next
 	}
-	return CRC(sum, b[end*sumBlock-off:])
+	return CRC(sum, b[end*SumBlock-off:])
 }
 
 // shifted is what each byte of a CRC adds to the CRC that is carried on over one more block, whatever that holds: a CRC
 // is linear over GF(2).
 var shifted = func() (t [4][256]uint32) {
-	zeros := make([]byte, sumBlock)
+	zeros := make([]byte, SumBlock)
 	none := crc32.Checksum(zeros, castagnoli)
 	for i := range t {
 		for bit := 1; bit < len(t[i]); bit *= 2 {
