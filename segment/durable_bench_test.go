@@ -99,6 +99,56 @@ func BenchmarkScattered(b *testing.B) {
 	}
 }
 
+// BenchmarkSpread is the disk's part of the load spread, without a broker, indexes or checkpoints: a commit, and as many
+// bytes to the files of eight logs or of 10 000, in turns. It reports the rate of the many as a share of the few's.
+// With -benchtime 1000x it takes up to 8 GB of the disk, and needs as many descriptors as logs.
+func BenchmarkSpread(b *testing.B) {
+	const commit, ring, rounds = 960 << 10, 128, 1000
+	for _, piece := range []int64{40 << 10, 80 << 10, 160 << 10} {
+		b.Run(fmt.Sprintf("%dKiB", piece>>10), func(b *testing.B) {
+			journal := allocated(b, ring*commit)
+			prewrite(b, journal, ring*commit, arena.Zeros())
+			sides := []*spreadLogs{newSpreadLogs(b, 8, commit, rounds/8), newSpreadLogs(b, 10_000, piece, 4)}
+			for n := int64(0); b.Loop(); {
+				for _, s := range sides {
+					writes := []vfs.Write{{File: journal, Off: n % ring * commit, Pieces: [][]byte{arena.Zeros()[:commit]}}}
+					for range commit / s.piece {
+						writes = append(writes, s.next())
+					}
+					began := time.Now()
+					vfs.OS().WriteAll(writes)
+					if n++; n > 2*rounds || writes[0].Err != nil || writes[1].Err != nil || journal.Sync() != nil {
+						b.Fatalf("a write failed, or there were more than %d rounds", rounds)
+					}
+					s.took += time.Since(began)
+				}
+			}
+			b.ReportMetric(float64(sides[0].took)/float64(sides[1].took), "share")
+		})
+	}
+}
+
+// spreadLogs are files that get a piece each, one after the other.
+type spreadLogs struct {
+	files          []vfs.File
+	piece, written int64
+	took           time.Duration
+}
+
+func newSpreadLogs(b *testing.B, logs int, piece, pieces int64) *spreadLogs {
+	s := &spreadLogs{piece: piece}
+	for range logs {
+		s.files = append(s.files, allocated(b, piece*pieces))
+	}
+	return s
+}
+
+func (s *spreadLogs) next() vfs.Write {
+	n, logs := s.written, int64(len(s.files))
+	s.written++
+	return vfs.Write{File: s.files[n%logs], Off: n / logs * s.piece, Pieces: [][]byte{arena.Zeros()[:s.piece]}}
+}
+
 func allocated(b *testing.B, size int64) vfs.File {
 	f, err := vfs.OS().Open(filepath.Join(b.TempDir(), "file"), vfs.Create, true)
 	if err != nil {
