@@ -320,6 +320,9 @@ func (g *group) replace(j *joining, m *member, id string) {
 			g.count(m, 1)
 			g.rename(m, oldID)
 			g.alive(m)
+			if code == protocol.RequestTimedOut && g.state == Stable { // the new id may yet be stored (I11)
+				g.c.append(g.home, []Record{g.record(nil)}, func(protocol.Code) {})
+			}
 		})
 	case CompletingRebalance:
 		// The leader may have been told the old id: its assignment would miss the new one.

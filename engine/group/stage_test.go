@@ -128,6 +128,8 @@ func (s *stage) set(a args) {
 			s.c.o.MaxSize = a.number(name, 0)
 		case "initial":
 			s.c.o.InitialDelay, _ = time.ParseDuration(v)
+		case "timeout":
+			s.c.o.CommitTimeout, _ = time.ParseDuration(v)
 		case "topic":
 			s.topics[v] = topicRow{protocol.TopicID{byte(a.number("new", 9))}, 4}
 		case "notopic":
