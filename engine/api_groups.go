@@ -89,7 +89,7 @@ func (c *Core) offsetCommit(rq *request.Request, req *kmsg.OffsetCommitRequest) 
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.OffsetCommitRequestTopic) bool {
 		return len(t.Partitions) == 0 // not answered, as in Kafka
 	})
-	if c.groups.hasTopic() {
+	if rq.NoteCommit(req); c.groups.hasTopic() {
 		c.commitAt(rq, req.Group)
 		return
 	}

@@ -3,6 +3,7 @@ package engine
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -88,6 +89,37 @@ func TestCommitsWaitForRoom(t *testing.T) {
 	}
 	if refused == 0 {
 		t.Error("nothing was refused")
+	}
+}
+
+// A request that has timed out stays with its coordinator, so only so many do.
+func TestTimeoutsHaveABound(t *testing.T) {
+	r := newRig(t, 1)
+	r.create("wide", 10)
+	fd, req := r.connect(0), commitRequest("g", 10, 30_000)
+	req.Topics[0].Partitions[0].Metadata = nil // the others are too long to be stored
+	r.ask(fd, req)
+	r.cores[0].requests.CommitTimeout = time.Second
+	for range 2 {
+		r.held = true
+		timedOut := 0
+		for ; timedOut < 20; timedOut++ {
+			r.write(fd, formatter.AppendRequest(nil, req, 1))
+			r.now.Mono = r.now.Mono.Add(time.Second)
+			if r.run(); len(r.ends[fd].got) == 0 {
+				break
+			}
+			if got := commitCodes(r.answer(fd, req)); got[protocol.CoordinatorNotAvailable] != 10 {
+				t.Fatal(got)
+			}
+		}
+		if timedOut == 0 || timedOut == 20 {
+			t.Fatalf("%d commits timed out", timedOut)
+		}
+		r.release()
+		if got := commitCodes(r.answer(fd, req)); got[protocol.None] != 1 || len(r.ends[fd].got) > 0 {
+			t.Fatal("the one that waited, and no other:", got)
+		}
 	}
 }
 

@@ -221,15 +221,18 @@ func (rq *Request) tellForgotten(req *kmsg.OffsetDeleteRequest, resp *kmsg.Offse
 	}
 }
 
-// tellReset tells of commits from outside a group: that is how tools reset offsets. Consumers
-// that choose their partitions themselves commit like this all the time, so it is told once a
-// connection.
+// NoteCommit has commits from outside a group told: that is how tools reset offsets. Consumers that choose their
+// partitions themselves commit like this all the time, so it is once a connection, which may be gone at the answer.
+func (rq *Request) NoteCommit(req *kmsg.OffsetCommitRequest) {
+	if cn := rq.Conn(); cn != nil && !cn.ToldReset && req.Generation < 0 && req.MemberID == "" {
+		cn.ToldReset, rq.resets = true, true
+	}
+}
+
 func (rq *Request) tellReset(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse) {
-	cn := rq.core.Net.Find(rq.to)
-	if cn == nil || cn.ToldReset || req.Generation >= 0 || req.MemberID != "" {
+	if !rq.resets {
 		return
 	}
-	cn.ToldReset = true
 	list, code := new(items), int16(0)
 	for i, t := range resp.Topics {
 		for j, p := range t.Partitions {

@@ -32,7 +32,7 @@ func (c *Core) decodeCommit(f *conn.Frame) *Request {
 	}
 	t.Request = Request{
 		Session: f.Session, Key: f.Key, Version: f.Version, Message: &t.message.OffsetCommitRequest,
-		correlation: f.Correlation, core: c, to: f.To, in: t,
+		correlation: f.Correlation, core: c, to: f.To, in: t, size: len(f.Body),
 	}
 	t.body = append(t.body[:0], f.Body...)
 	if t.message.Parse(f.Version, t.body) != nil {

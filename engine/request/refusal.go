@@ -153,6 +153,8 @@ func listGroups(req kmsg.Request, resp kmsg.Response) {
 				Add(&rt.Partitions).Partition = p.Partition
 			}
 		}
+	case *kmsg.StreamsGroupHeartbeatResponse:
+		resp.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{}
 	case *kmsg.DeleteGroupsResponse:
 		for _, name := range req.(*kmsg.DeleteGroupsRequest).Groups {
 			Add(&resp.Groups).Group = name

@@ -46,6 +46,8 @@ type Request struct {
 	Amend  func(kmsg.Response) // has the last word on the answer; may be nil
 
 	correlation int32
+	size        int  // of its body
+	resets      bool // see NoteCommit
 	core        *Core
 	to          conn.Ref
 	in          *commit // that it is part of, or nil
@@ -60,6 +62,7 @@ func (c *Core) Decode(f *conn.Frame) *Request {
 	}
 	rq := &Request{
 		Session: f.Session, Key: f.Key, Version: f.Version, correlation: f.Correlation, core: c, to: f.To,
+		size: len(f.Body),
 	}
 	if f.Key == protocol.ApiVersions && !protocol.VersionsOf(f.Key).Has(f.Version) {
 		rq.Message = kmsg.NewPtrApiVersionsRequest() // newer than what we can read, but it gets an answer
@@ -101,10 +104,7 @@ func (rq *Request) Answer(resp kmsg.Response) {
 func (rq *Request) Deny(resp kmsg.Response) { rq.finish(resp) }
 
 func (rq *Request) finish(resp kmsg.Response) {
-	if rq.timeout.place.In() {
-		rq.core.timeouts.waiting.Remove(&rq.timeout.place)
-	}
-	if !rq.timeout.over {
+	if rq.core.timeouts.end(rq); !rq.timeout.over {
 		rq.send(resp)
 	}
 	if rq.in != nil {

@@ -10,7 +10,15 @@ import (
 type timeouts struct {
 	waiting list.List[Request]
 	armed   bool
+	overdue int // weight of those that have timed out, and that the coordinator still has
 }
+
+// overdueMost bounds that weight, which no connection is charged for any more. Beyond it requests go on waiting, and so
+// keep their clients from sending others.
+const overdueMost = 16 << 20
+
+// weight is about the heap that a request holds: decoded, and copied by its coordinator.
+func (rq *Request) weight() int { return 1<<10 + 8*rq.size }
 
 // timeout is a request's part of that.
 type timeout struct {
@@ -42,8 +50,20 @@ func (c *Core) expire() {
 			return
 		}
 		waiting.Remove(&rq.timeout.place)
-		rq.timeout.over = true
-		rq.send(Refusal(rq.Message, protocol.CoordinatorNotAvailable))
+		if rq.timeout.over = c.timeouts.overdue < overdueMost; rq.timeout.over {
+			c.timeouts.overdue += rq.weight()
+			rq.send(Refusal(rq.Message, protocol.CoordinatorNotAvailable))
+		}
 	}
 	c.timeouts.armed = false
+}
+
+// end forgets a request that its handler has answered.
+func (t *timeouts) end(rq *Request) {
+	switch {
+	case rq.timeout.place.In():
+		t.waiting.Remove(&rq.timeout.place)
+	case rq.timeout.over:
+		t.overdue -= rq.weight()
+	}
 }

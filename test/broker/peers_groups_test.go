@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -104,4 +105,7 @@ func TestCoordinatorAloneTimesOut(t *testing.T) {
 			return request.Errors(resp) == nil
 		})
 	}
+	await(t, "word of the offsets whose client has gone", func() bool {
+		return strings.Contains(at.Log(), "group=first offsets=plain/0")
+	})
 }
