@@ -2,6 +2,9 @@ module millrace
 
 go 1.26.8
 
+// Trust stores that were copied from a JDK have an authority with a negative serial number.
+godebug x509negativeserial=1
+
 require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0
 	github.com/cespare/xxhash/v2 v2.3.0

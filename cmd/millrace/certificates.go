@@ -52,14 +52,14 @@ func (t *certificates) watch(ctx context.Context, log *slog.Logger) {
 // reload reads all files again. A listener whose files are bad keeps what it has.
 func (t *certificates) reload() (failed error) {
 	for _, s := range t.all {
-		before := s.Figures()
+		before := s.Failure()
 		changed, err := s.Reload(time.Now())
 		switch {
-		case err != nil && !before.Stale:
+		case err != nil && err.Error() != before:
 			t.log.Error("certificates cannot be reloaded: the earlier ones stay in use", "error", err)
-		case err == nil && (changed || before.Stale):
-			t.log.Info("certificates reloaded", "listener", before.Listener,
-				"expires", s.Figures().Expires["certificate"])
+		case err == nil && (changed || before != ""):
+			f := s.Figures()
+			t.log.Info("certificates reloaded", "listener", f.Listener, "expires", f.Expires["certificate"])
 		}
 		failed = errors.Join(failed, err)
 	}

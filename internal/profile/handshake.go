@@ -26,10 +26,7 @@ func (p *Profile) Handshake(ctx context.Context, conn net.Conn, addr string) (s 
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	stream := conn
 	if p.encrypted {
-		host, _, _ := net.SplitHostPort(addr)
-		config := p.tls.Clone()
-		config.ServerName = cmp.Or(config.ServerName, host)
-		s.TLS = tls.Client(conn, config)
+		s.TLS = tls.Client(conn, p.tlsFor(addr))
 		stream, err = s.TLS, s.TLS.Handshake()
 	}
 	if err == nil && p.sasl != nil {

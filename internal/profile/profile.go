@@ -84,7 +84,7 @@ func (p *Profile) ClientOptions(timeout time.Duration) []kgo.Opt {
 	opts := []kgo.Opt{kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 		tcp := &net.Dialer{Timeout: timeout}
 		if p.encrypted {
-			return (&tls.Dialer{NetDialer: tcp, Config: p.tls}).DialContext(ctx, network, addr)
+			return (&tls.Dialer{NetDialer: tcp, Config: p.tlsFor(addr)}).DialContext(ctx, network, addr)
 		}
 		return tcp.DialContext(ctx, network, addr)
 	})}

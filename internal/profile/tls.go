@@ -1,13 +1,16 @@
 package profile
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"net"
 	"slices"
 	"strings"
 
 	"millrace/internal/tlsio/keystore"
+	"millrace/internal/tlsio/trust"
 )
 
 func (s Settings) tlsConfig() (c *tls.Config, err error) {
@@ -21,8 +24,8 @@ func (s Settings) tlsConfig() (c *tls.Config, err error) {
 			return nil, err
 		}
 	}
-	if s[hostCheck] == "none" && !c.InsecureSkipVerify {
-		c.InsecureSkipVerify, c.VerifyConnection = true, anyName(c.RootCAs)
+	if s[hostCheck] == "none" {
+		verifyAs(c, "")
 	}
 	chains, err := decode(keystore.Source{
 		Files: s.values("tls-cert", "tls-key"), PEM: s["ssl.keystore.certificate.chain"] + s["ssl.keystore.key"],
@@ -84,16 +87,23 @@ func versions(list string) (least, most uint16, err error) {
 	return 0, 0, problem("ssl.enabled.protocols", "want TLSv1.2, TLSv1.3 or both")
 }
 
-// anyName checks a server's certificate but for the name in it.
-func anyName(roots *x509.CertPool) func(tls.ConnectionState) error {
-	return func(state tls.ConnectionState) error {
-		opts := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
-		for _, c := range state.PeerCertificates[1:] {
-			opts.Intermediates.AddCert(c)
-		}
-		if _, err := state.PeerCertificates[0].Verify(opts); err != nil {
-			return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
-		}
-		return nil
+// tlsFor is for the broker at addr.
+func (p *Profile) tlsFor(addr string) *tls.Config {
+	host, _, _ := net.SplitHostPort(addr)
+	c := p.tls.Clone()
+	c.ServerName = cmp.Or(c.ServerName, host, "localhost") // which is what ":9092" dials
+	verifyAs(c, c.ServerName)
+	return c
+}
+
+// verifyAs has a server's certificate checked as Kafka's tools do, unless that is settled; host "": but for its name.
+func verifyAs(c *tls.Config, host string) {
+	if c.InsecureSkipVerify {
+		return
+	}
+	c.InsecureSkipVerify = true
+	c.VerifyConnection = func(state tls.ConnectionState) error {
+		_, err := trust.Server(state.PeerCertificates, c.RootCAs, host)
+		return err
 	}
 }

@@ -103,7 +103,8 @@ var layers = []layer{
 	{path: "internal/oauth", external: []string{"github.com/go-jose/go-jose"}},
 	{path: "internal/deps", external: []string{"*"}},
 	{
-		path: "internal/profile", project: []string{"raftmeta/configdef", "internal/jaas", "internal/tlsio/keystore"},
+		path:     "internal/profile",
+		project:  []string{"raftmeta/configdef", "internal/jaas", "internal/tlsio/keystore", "internal/tlsio/trust"},
 		external: []string{franz, "golang.org/x/oauth2"},
 	},
 	{path: "internal/tidy"},

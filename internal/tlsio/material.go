@@ -13,21 +13,21 @@ import (
 
 	"millrace/internal/tlsio/keystore"
 	"millrace/internal/tlsio/principal"
+	"millrace/internal/tlsio/trust"
 )
 
-// material is one version of a listener's keys, authorities and revocations.
+// material is one version of a listener's keys and authorities.
 type material struct {
 	config  *tls.Config
 	sum     [sha256.Size]byte // of the files
-	revoked map[serial]bool
-	expires map[string]time.Time // see status.TLS
+	expires expiries
 
 	tickets [][32]byte // the newest first; these two are guarded by Server.mu
 	rotated time.Time
 }
 
-// serial identifies a certificate (RFC 5280, 4.1.2.2).
-type serial struct{ issuer, number string }
+// expiries are the first of each kind: see status.TLS.
+type expiries map[string]time.Time
 
 const (
 	ticketPeriod = 12 * time.Hour
@@ -39,18 +39,17 @@ const (
 func (s *Server) load(old *material) (*material, error) {
 	sum := sha256.New()
 	keys, errKeys := s.o.Keys.Read(sum)
-	trust, errTrust := s.o.Trust.Read(sum)
-	crls, errCRLs := s.o.CRLs.Read(sum)
+	roots, errTrust := s.o.Trust.Read(sum)
 	config, err := s.o.config()
-	if err = cmp.Or(err, errKeys, errTrust, errCRLs); err != nil {
+	if err = cmp.Or(err, errKeys, errTrust); err != nil {
 		return nil, err
 	}
-	m := &material{config: config, revoked: map[serial]bool{}, expires: map[string]time.Time{}}
+	m := &material{config: config, expires: expiries{}}
 	if sum.Sum(m.sum[:0]); old != nil && m.sum == old.sum {
 		return old, nil
 	}
 	config.VerifyConnection = func(state tls.ConnectionState) error { return s.verify(m, &state) }
-	return m, cmp.Or(m.setKeys(keys), m.setTrust(trust), m.setCRLs(crls))
+	return m, cmp.Or(m.setKeys(keys), m.setTrust(roots))
 }
 
 func (m *material) setKeys(store *keystore.Store) (err error) {
@@ -58,12 +57,16 @@ func (m *material) setKeys(store *keystore.Store) (err error) {
 		return fmt.Errorf("key store: %w", err)
 	}
 	for _, chain := range m.config.Certificates {
-		for _, der := range chain.Certificate {
-			c, _ := x509.ParseCertificate(der) // it was parsed before
-			m.noteExpiry("certificate", c.NotAfter)
+		for _, c := range parsed(chain) {
+			m.expires.note("certificate", c.NotAfter)
 		}
 	}
 	return nil
+}
+
+func parsed(chain tls.Certificate) []*x509.Certificate {
+	list, _ := x509.ParseCertificates(slices.Concat(chain.Certificate...)) // they were parsed before
+	return list
 }
 
 func (m *material) setTrust(store *keystore.Store) error {
@@ -71,41 +74,18 @@ func (m *material) setTrust(store *keystore.Store) error {
 	if err != nil {
 		return fmt.Errorf("trust store: %w", err)
 	}
-	m.config.ClientCAs = poolOf(list) // never nil, which would mean the system's
+	m.config.ClientCAs = x509.NewCertPool() // never nil, which would mean the system's
 	for _, c := range list {
-		m.noteExpiry("authority", c.NotAfter)
+		m.config.ClientCAs.AddCert(c)
+		m.expires.note("authority", c.NotAfter)
 	}
 	return nil
 }
 
-// setCRLs does not check signatures: the file is the operator's, as the trust store is, and it can only refuse.
-func (m *material) setCRLs(store *keystore.Store) error {
-	lists, err := store.CRLs()
-	if err != nil {
-		return fmt.Errorf("revocation lists: %w", err)
+func (e expiries) note(kind string, at time.Time) {
+	if first, known := e[kind]; !at.IsZero() && (!known || at.Before(first)) {
+		e[kind] = at
 	}
-	for _, l := range lists {
-		m.noteExpiry("crl", l.NextUpdate)
-		issuer := l.Issuer.String()
-		for _, e := range l.RevokedCertificateEntries {
-			m.revoked[serial{issuer, e.SerialNumber.String()}] = true
-		}
-	}
-	return nil
-}
-
-func (m *material) noteExpiry(kind string, at time.Time) {
-	if first, known := m.expires[kind]; !at.IsZero() && (!known || at.Before(first)) {
-		m.expires[kind] = at
-	}
-}
-
-func poolOf(list []*x509.Certificate) *x509.CertPool {
-	pool := x509.NewCertPool()
-	for _, c := range list {
-		pool.AddCert(c)
-	}
-	return pool
 }
 
 // rotate makes a new ticket key when it is time (I2).
@@ -117,20 +97,18 @@ func (m *material) rotate(now time.Time) {
 	m.config.SetSessionTicketKeys(m.tickets)
 }
 
-// verify is I3. It also enforces the suites of TLS 1.3, among which crypto/tls chooses by itself.
+// verify is I3, for a client. It also enforces the suites of TLS 1.3, among which crypto/tls chooses by itself.
 func (s *Server) verify(m *material, state *tls.ConnectionState) error {
 	if !slices.Contains(m.config.CipherSuites, state.CipherSuite) {
 		return fmt.Errorf("tls: %s is not in ssl.cipher.suites", tls.CipherSuiteName(state.CipherSuite))
 	}
-	for _, c := range slices.Concat(state.VerifiedChains...) {
-		if len(m.revoked) > 0 && m.revoked[serial{c.Issuer.String(), c.SerialNumber.String()}] {
-			return &tls.CertificateVerificationError{
-				UnverifiedCertificates: state.PeerCertificates,
-				Err:                    fmt.Errorf("certificate %X is revoked", c.SerialNumber),
-			}
-		}
+	if len(state.PeerCertificates) == 0 { // crypto/tls has seen to it that none is required
+		return nil
 	}
-	_, err := s.principal(state.PeerCertificates)
+	chains, err := trust.Chains(state.PeerCertificates, m.config.ClientCAs, x509.ExtKeyUsageClientAuth)
+	if err = cmp.Or(err, s.revoked.Load().check(chains)); err == nil {
+		_, err = s.principal(state.PeerCertificates)
+	}
 	return err
 }
 
@@ -151,6 +129,12 @@ func (s *Server) principal(chain []*x509.Certificate) (string, error) {
 
 // succeeds checks that clients which accepted the old certificates will accept the new ones (KIP-978).
 func (s *Server) succeeds(m, old *material) error {
+	if m == old {
+		return nil
+	}
+	if err := s.usable(m); err != nil && s.usable(old) == nil {
+		return err
+	}
 	subjects, hosts := m.names()
 	oldSubjects, oldHosts := old.names()
 	lost := func(now, before []string) bool {
@@ -161,6 +145,22 @@ func (s *Server) succeeds(m, old *material) error {
 		return errors.New("the certificate has another subject, and ssl.allow.dn.changes is false")
 	case !s.o.AllowSANChanges && lost(hosts, oldHosts):
 		return errors.New("the certificate has lost an alternative name, and ssl.allow.san.changes is false")
+	}
+	return nil
+}
+
+// usable says why the certificates would be refused. Other brokers are taken to trust what this one does.
+func (s *Server) usable(m *material) error {
+	for _, chain := range m.config.Certificates {
+		if now, c := time.Now(), chain.Leaf; now.Before(c.NotBefore) || now.After(c.NotAfter) {
+			return fmt.Errorf("the certificate is valid only from %v to %v", c.NotBefore, c.NotAfter)
+		}
+	}
+	if !s.o.Peers || len(m.config.Certificates) == 0 {
+		return nil
+	}
+	if _, err := trust.Server(parsed(m.config.Certificates[0]), m.config.ClientCAs, ""); err != nil {
+		return fmt.Errorf("other brokers with this trust store would refuse the certificate: %w", err)
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ func (o *Options) config() (*tls.Config, error) {
 	}
 	c := &tls.Config{
 		MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS13, CipherSuites: slices.Concat(of12, of13),
-		ClientAuth: o.ClientAuth, DynamicRecordSizingDisabled: true, SessionTicketsDisabled: o.Peers,
+		ClientAuth: unverified(o.ClientAuth), DynamicRecordSizingDisabled: true, SessionTicketsDisabled: o.Peers,
 	}
 	switch {
 	case len(c.CipherSuites) == 0:
@@ -68,4 +68,15 @@ func (o *Options) config() (*tls.Config, error) {
 		c.MinVersion = tls.VersionTLS13
 	}
 	return c, nil
+}
+
+// unverified has crypto/tls ask for a certificate and for the proof of its key, but leave its chain to Server.verify.
+func unverified(auth tls.ClientAuthType) tls.ClientAuthType {
+	switch auth {
+	case tls.RequireAndVerifyClientCert:
+		return tls.RequireAnyClientCert
+	case tls.VerifyClientCertIfGiven:
+		return tls.RequestClientCert
+	}
+	return auth
 }

@@ -2,7 +2,9 @@ package tlsio
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,8 +17,9 @@ import (
 type Server struct {
 	o       Options
 	current atomic.Pointer[material]
-	mu      sync.Mutex  // one reload at a time
-	stale   atomic.Bool // the last one failed
+	revoked atomic.Pointer[revocations]
+	mu      sync.Mutex             // one reload at a time
+	failure atomic.Pointer[string] // of the last one
 
 	full, resumed, failed atomic.Uint64 // handshakes
 }
@@ -31,10 +34,25 @@ func New(o Options) (*Server, error) {
 }
 
 // Reload reads the files again for the handshakes to come, and rotates the ticket keys when they are due. After an
-// error the old material stays in use.
+// error what could not be loaded stays as it was.
 func (s *Server) Reload(now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	revoked, errRevoked := s.loadRevocations()
+	changed, err = s.loadMaterial(now)
+	failure := ""
+	if err = errors.Join(err, errRevoked); err != nil {
+		err = fmt.Errorf("TLS of listener %s: %w", s.o.Name, err)
+		failure = err.Error()
+	}
+	s.failure.Store(&failure)
+	return changed || revoked, err
+}
+
+// Failure is why the last reload failed, or "".
+func (s *Server) Failure() string { return *s.failure.Load() }
+
+func (s *Server) loadMaterial(now time.Time) (changed bool, err error) {
 	old := s.current.Load()
 	m, err := s.load(old)
 	if old != nil {
@@ -42,8 +60,8 @@ func (s *Server) Reload(now time.Time) (changed bool, err error) {
 			err = s.succeeds(m, old)
 		}
 	}
-	if s.stale.Store(err != nil); err != nil {
-		return false, fmt.Errorf("TLS of listener %s: %w", s.o.Name, err)
+	if err != nil {
+		return false, err
 	}
 	if mutant.SharedTickets {
 		m.tickets, m.rotated = make([][32]byte, 1), now
@@ -77,8 +95,10 @@ func (s *Server) count(state *tls.ConnectionState) {
 
 // Figures are for metrics.
 func (s *Server) Figures() status.TLS {
+	expires := maps.Clone(s.current.Load().expires)
+	maps.Copy(expires, s.revoked.Load().expires)
 	return status.TLS{
 		Listener: s.o.Name, Full: s.full.Load(), Resumed: s.resumed.Load(), Failed: s.failed.Load(),
-		Stale: s.stale.Load(), Expires: s.current.Load().expires,
+		Stale: s.Failure() != "", Expires: expires,
 	}
 }

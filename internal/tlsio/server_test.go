@@ -2,7 +2,11 @@ package tlsio
 
 import (
 	"bytes"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"runtime"
@@ -84,12 +88,62 @@ func TestSNI(t *testing.T) {
 	}
 }
 
+func file(dir, name string, content []byte) keystore.Source {
+	return keystore.Source{Files: []string{pki.Write(dir, name, content)}}
+}
+
+func TestRevocationDoesNotWaitForKeys(t *testing.T) {
+	for _, version := range versions {
+		dir, c := t.TempDir(), as(alice, version)
+		s := server(t, func(o *Options) { o.Keys, o.CRLs = file(dir, "k", broker.PEM()), file(dir, "crl", ca.CRL()) })
+		must(t, dial(s, c).Err) // and it has a ticket
+		pki.Write(dir, "k", alice.PEM())
+		pki.Write(dir, "crl", ca.CRL(alice))
+		if _, err := s.Reload(time.Now()); err == nil || s.Failure() != err.Error() {
+			t.Errorf("%v, %q", err, s.Failure())
+		}
+		if err := dial(s, c).Err; !strings.Contains(fmt.Sprint(err), "revoked") {
+			t.Errorf("%x: %v", version, err)
+		}
+	}
+}
+
+// To crypto/x509 an authority with an alternative name is not the leaf that has none: it takes it again and again.
+func TestStrangersChainsAreCheap(t *testing.T) {
+	key, err := ecdsa.GenerateKey(elliptic.P521(), rand.Reader)
+	must(t, err)
+	made := func(names ...string) []byte {
+		c := *ca.Cert
+		c.RawSubject, c.Subject.CommonName, c.DNSNames = nil, "eve", names
+		c.PublicKey, c.SignatureAlgorithm = key.Public(), x509.ECDSAWithSHA512
+		der, err := x509.CreateCertificate(rand.Reader, &c, &c, key.Public(), key)
+		must(t, err)
+		return der
+	}
+	s, leaf := server(t), made()
+	cost := func(chain ...[]byte) float64 { // each check of a signature allocates
+		c := as(nil, tls.VersionTLS13)
+		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return &tls.Certificate{Certificate: chain, PrivateKey: key}, nil
+		}
+		return testing.AllocsPerRun(1, func() {
+			if dial(s, c).Err == nil {
+				t.Error("it is let in")
+			}
+		})
+	}
+	if alone, looped := cost(leaf), cost(leaf, made("eve")); looped > 1.5*alone {
+		t.Errorf("%v allocations; %v for the leaf alone", looped, alone)
+	}
+}
+
 func TestReloadKeepsWhatWorks(t *testing.T) {
 	dir, next := t.TempDir(), ca.Issue("broker")
-	s := server(t, func(o *Options) { o.Keys = keystore.Source{Files: []string{pki.Write(dir, "k", broker.PEM())}} })
+	s := server(t, func(o *Options) { o.Keys, o.Peers = file(dir, "k", broker.PEM()), true })
 	for why, content := range map[string][]byte{
 		"no end": next.PEM()[:400], "neither": nil, "no private key": next.CertPEM(),
-		"belongs to none":      append(next.KeyPEM(), broker.CertPEM()...),
+		"belongs to none": append(next.KeyPEM(), broker.CertPEM()...),
+		"valid only from": ca.Issue("broker", pki.Expired).PEM(), "would refuse": pki.NewCA("new").Issue("broker").PEM(),
 		"ssl.allow.dn.changes": alice.PEM(), "ssl.allow.san.changes": ca.Issue("broker", elsewhere).PEM(),
 	} {
 		pki.Write(dir, "k", content)

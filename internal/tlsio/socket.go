@@ -1,11 +1,12 @@
 package tlsio
 
 import (
+	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"net"
 
 	"millrace/internal/tlsio/stage"
+	"millrace/internal/tlsio/trust"
 )
 
 // Socket is a blocking TLS connection between two brokers, which can later be handed to a core.
@@ -37,9 +38,8 @@ func (s *Server) Secure(c net.Conn, host string) (*Socket, error) {
 	if host == "" {
 		k.Conn = tls.Server(&k.below, config)
 	} else {
-		if config.ServerName, config.RootCAs = host, config.ClientCAs; s.o.AnyHost {
-			skipHostName(config)
-		}
+		config.ServerName, config.InsecureSkipVerify = host, true // it is done here instead
+		config.VerifyConnection = func(state tls.ConnectionState) error { return s.verifyPeer(m, &state, host) }
 		k.Conn = tls.Client(&k.below, config)
 	}
 	if err := k.Handshake(); err != nil {
@@ -50,17 +50,13 @@ func (s *Server) Secure(c net.Conn, host string) (*Socket, error) {
 	return k, nil
 }
 
-// skipHostName has a client verify all but the server's name, for which crypto/tls has no switch.
-func skipHostName(c *tls.Config) {
-	rest := c.VerifyConnection
-	c.InsecureSkipVerify = true
-	c.VerifyConnection = func(state tls.ConnectionState) (err error) {
-		o := x509.VerifyOptions{Roots: c.RootCAs, Intermediates: poolOf(state.PeerCertificates[1:])}
-		if state.VerifiedChains, err = state.PeerCertificates[0].Verify(o); err != nil {
-			return err
-		}
-		return rest(state)
+// verifyPeer is verify for a broker that was dialled.
+func (s *Server) verifyPeer(m *material, state *tls.ConnectionState, host string) error {
+	if s.o.AnyHost {
+		host = ""
 	}
+	chains, err := trust.Server(state.PeerCertificates, m.config.ClientCAs, host)
+	return cmp.Or(err, s.revoked.Load().check(chains))
 }
 
 // Binding is a value that only the two ends of this connection have (RFC 9266).

@@ -99,6 +99,11 @@ func (c *contents) addKey(key any, err error) error {
 func (c *contents) addPKCS12(data []byte, password string) error {
 	if !c.wantKeys {
 		certs, err := pkcs12.DecodeTrustStore(data, password)
+		if err != nil { // one without any password, as the JDK's cacerts, Java reads whatever it is given
+			if open, errOpen := pkcs12.DecodeTrustStore(data, ""); errOpen == nil {
+				certs, err = open, nil
+			}
+		}
 		c.certs = append(c.certs, certs...)
 		return err
 	}

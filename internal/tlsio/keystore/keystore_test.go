@@ -67,7 +67,8 @@ func TestKeyStores(t *testing.T) {
 
 func TestTrustStores(t *testing.T) {
 	p12, _ := pkcs12.Modern.EncodeTrustStore([]*x509.Certificate{leaf.Cert}, "hush")
-	for i, data := range [][]byte{leaf.PEM(), p12, javaStore()} {
+	open, _ := pkcs12.Passwordless.EncodeTrustStore([]*x509.Certificate{leaf.Cert}, "")
+	for i, data := range [][]byte{leaf.PEM(), p12, open, javaStore()} {
 		store := read(t, data, Source{Password: "hush"})
 		if list, err := store.Certificates(); len(list) != 1 || !list[0].Equal(leaf.Cert) {
 			t.Errorf("%d: %d certificates: %v", i, len(list), err)
