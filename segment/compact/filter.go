@@ -30,6 +30,8 @@ type Filter struct {
 	rewrite batch.Rewriter
 	plain   []byte
 	keep    []bool
+
+	inflated int64 // bytes, in this step
 }
 
 // verdict is what becomes of a batch.
@@ -146,10 +148,11 @@ func (f *Filter) records(v batch.View, discard, emptyTxn bool) (batch.View, erro
 func (f *Filter) plainOf(v batch.View, most int) (plain []byte, ok bool) {
 	plain, err := v.Inflate(f.plain, most)
 	if err != nil {
+		f.inflated += int64(most) // for all that is known
 		return nil, false
 	}
 	if v.Codec() != batch.None {
-		f.plain = plain
+		f.plain, f.inflated = plain, f.inflated+int64(len(plain))
 	}
 	it := v.Records(plain)
 	for it.Next() {

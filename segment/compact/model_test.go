@@ -346,3 +346,49 @@ func TestUnreadableBatchStays(t *testing.T) {
 		t.Errorf("left are %v", left)
 	}
 }
+
+// keyed appends a batch whose records have the keys 0 to n−1.
+func (w *writer) keyed(codec batch.Codec, n int, value []byte) {
+	var b batch.Builder
+	b.Reset(batch.Options{Codec: codec})
+	for key := range n {
+		b.Add(w.now, fmt.Append(nil, key), value, nil)
+	}
+	v, err := b.Finish()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.put(v)
+}
+
+func TestBatchWithMoreKeysThanTheMap(t *testing.T) {
+	w := newWriter(t, 1)
+	w.keyed(batch.None, 300, []byte("old"))
+	w.keyed(batch.None, 300, []byte("new"))
+	for dirty := int64(0); dirty < 600; {
+		res, err := w.l.clean(Options{Plain: true, Now: w.now, FirstDirty: dirty,
+			Keys: NewOffsetMap(make([]byte, 2400), 0.9)}, 1<<20)
+		if err != nil || res.End <= dirty {
+			t.Fatalf("from %d: %+v, %v", dirty, res, err)
+		}
+		dirty = res.End
+	}
+	if left := w.l.records(); len(left) != 300 || left[0].offset != 300 {
+		t.Errorf("%d records are left", len(left))
+	}
+}
+
+// A stop waits for a step, and so do other logs.
+func TestStepsCountWhatIsInflated(t *testing.T) {
+	w := newWriter(t, 1)
+	for range 20 {
+		w.keyed(batch.Zstd, 1, make([]byte, 4<<20))
+	}
+	only := w.l.segs[0].source()
+	r := NewRound(Options{Sources: []Source{only}, Bound: only.End, Plain: true, InflateMost: 16 << 20,
+		SegmentBytes: 1 << 30, IndexBytes: 1 << 20, Keys: NewOffsetMap(make([]byte, 2400), 0.9), Open: w.l.open, Out: w.l})
+	defer r.Close()
+	if _, err := r.Step(1 << 20); err != nil || r.keys.Latest() > 2 {
+		t.Errorf("one step went to offset %d: %v", r.keys.Latest(), err)
+	}
+}

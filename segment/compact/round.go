@@ -128,9 +128,13 @@ func (r *Round) skipTo(offset int64) {
 	}
 }
 
+// inflatedPer bytes that are inflated count as one that is read.
+const inflatedPer = 8
+
 // Step works until about budget bytes were read and written, or a group is finished.
 func (r *Round) Step(budget int64) (p Progress, err error) {
-	for p.Read+p.Written < budget && p.Group == nil && r.phase != over {
+	r.filter.inflated = 0
+	for p.Read+p.Written+r.filter.inflated/inflatedPer < budget && p.Group == nil && r.phase != over {
 		if err := r.one(&p); err != nil {
 			r.Close()
 			return p, err
@@ -263,7 +267,9 @@ func (r *Round) note(v batch.View) error {
 	for some := r.keys.next(&it); len(some) > 0; some = r.keys.next(&it) {
 		for _, k := range some {
 			if !k.keyless && k.offset >= r.mapFrom && !r.keys.put(k.hash, k.offset) {
-				r.full, r.result.Full = true, true
+				if r.full, r.result.Full = true, true; r.keys.Latest() < r.o.FirstDirty {
+					r.reach(k.offset - 1) // one batch has more keys than the map takes
+				}
 				return nil
 			}
 		}
@@ -327,7 +333,7 @@ func (r *Round) beginRewriting() error {
 	r.result.End, r.result.Plain = max(end, r.o.FirstDirty), !r.survey.Any() && r.o.Plain
 	if end <= r.o.FirstDirty {
 		if r.result.Full {
-			return fmt.Errorf("compact: %d slots are too few for one batch", r.keys.slots)
+			return fmt.Errorf("compact: %d slots are too few for one record", r.keys.slots)
 		}
 		r.phase = over
 		return nil
