@@ -120,7 +120,7 @@ type helpers [lanes]*jobPool
 func newHelpers(cores int) helpers {
 	return helpers{
 		laneUsual: {limit: 16}, laneCrypto: {limit: max(1, runtime.NumCPU()-cores)},
-		laneOpen: {limit: max(2, runtime.NumCPU()-cores)},
+		laneOpen: {limit: max(2, runtime.NumCPU()-cores)}, laneSearch: {limit: max(2, runtime.NumCPU()-cores)},
 	}
 }
 

@@ -81,6 +81,7 @@ type produceSub struct {
 	open int         // appends that are awaited, and one while they are being made
 	used bool
 
+	faults    int           // records that helpers have found fault with
 	holdsUp   bool          // its connection: see Core.transform
 	notBefore clock.Instant // the answer is held back until then: see transformPool.holdAnswer
 }

@@ -101,6 +101,8 @@ func (c *Core) storage() {
 			c.calls = append(c.calls, Call{Run: j.Run, Then: done})
 		case j.Opens:
 			c.jobs = append(c.jobs, Job{Run: j.Run, Then: done, Lane: laneOpen})
+		case j.Inflates:
+			c.jobs = append(c.jobs, Job{Run: j.Run, Then: done, Lane: laneSearch})
 		default:
 			c.work(j.Run, done)
 		}

@@ -40,7 +40,7 @@ const (
 	// copiedBelow is the size of batches that are copied for a helper, since they would hold a receive buffer of many
 	// times their size. Larger ones stay where they are: their copies would keep the collector busy.
 	copiedBelow = 64 << 10
-	// faultsMax is how many records of a batch are named in its refusal.
+	// faultsMax is how many records are named in refusals: of a batch, and of what one request brings a core.
 	faultsMax = 1000
 	// After a large batch was inflated in vain, those of suspects are turned away for bombRest. Its sender's network
 	// is a suspect for suspectFor; when there are suspectsMax, all are forgotten.
@@ -192,6 +192,9 @@ func (t *transformPool) holdAnswer(c *Core, j *transformJob) {
 
 func (t *transformPool) finish(c *Core, j *transformJob, res transformed) {
 	b := j.delayed()
+	if b.sub.faults += len(res.faults); b.sub.faults > faultsMax {
+		res.faults = nil // a few would tell clients that the others are good
+	}
 	b.done, b.transformed = true, res
 	t.bytes += len(b.view) - b.bytes
 	b.bytes = len(b.view)
@@ -268,6 +271,11 @@ func (r *transformSpec) apply(v batch.View) transformed {
 		return transformed{view: v}
 	}
 	w, code := batch.Recompress(v, to, levelOf(r.cfg, to), r.inflated)
+	if code == protocol.None && !r.closer && w.MaxTimestamp() != v.MaxTimestamp() { // the header has lied
+		if code, faults := batch.Inspect(v, &r.limits, r.inflated); code != protocol.None {
+			return r.refuse(code, faults)
+		}
+	}
 	if code == protocol.None && len(w) > r.limits.MaxBytes {
 		return transformed{code: protocol.MessageTooLarge}
 	}

@@ -50,6 +50,7 @@ const (
 	laneUsual  Lane = iota
 	laneCrypto      // handshakes and logins
 	laneOpen        // segments and their indexes are opened for readers, thousands for one fetch
+	laneSearch      // searches by time look into compressed batches
 	lanes
 )
 

@@ -145,29 +145,38 @@ func (rd *reader) looksInto(r *reading, h *batchAt) bool {
 	ts, start, end := f.ts, f.start(), h.pos+h.size
 	v := batch.View(rd.scanner.upTo(h.pos, end))
 	if int64(len(v)) == h.size && h.size <= findInPlace && v.Codec() == batch.None {
-		res := findRecord(v, ts, start)
+		res := findRecord(v, v.RecordBytes(), ts, start)
 		rd.freeReading(r)
 		rd.found(f, res)
 		return true
 	}
 	own := batch.View(rd.scanner.copy(make([]byte, 0, h.size), h.pos, end))
 	rd.freeReading(r)
-	rd.job(jobFind, f, func() any { return findRecord(own, ts, start) })
+	rd.job(jobFind, f, func() any { return findInflated(own, ts, start) }).Inflates = own.Codec() != batch.None
 	return true
 }
 
-// maxInflated bounds what a batch may grow to when a search looks into it.
-const maxInflated = 1 << 30
+// maxInflated bounds what a batch may grow to when a search looks into it: as much as a topic's defaults allow.
+const maxInflated = 64 << 20
 
-// findRecord looks into one batch. One whose records no decoder takes was sent so by a
-// client (produce.validation): its first offset is answered, for no reader can do better.
-func findRecord(v batch.View, ts, start int64) findResult {
-	opaque := findResult{found: true, offset: max(v.BaseOffset(), start), time: v.MaxTimestamp(),
-		epoch: v.LeaderEpoch()}
-	plain, err := v.Inflate(nil, maxInflated)
+// findInflated is findRecord for a helper.
+func findInflated(v batch.View, ts, start int64) findResult {
+	plain, free, err := v.BorrowInflated(max(maxInflated, len(v)))
+	defer free()
 	if err != nil {
-		return opaque
+		return opaque(v, start)
 	}
+	return findRecord(v, plain, ts, start)
+}
+
+// opaque is what is found in a batch whose records no decoder takes. It was sent so by a client (produce.validation):
+// its first offset is answered, for no reader can do better.
+func opaque(v batch.View, start int64) findResult {
+	return findResult{found: true, offset: max(v.BaseOffset(), start), time: v.MaxTimestamp(), epoch: v.LeaderEpoch()}
+}
+
+// findRecord looks into one batch, whose records without compression are plain.
+func findRecord(v batch.View, plain []byte, ts, start int64) findResult {
 	it := v.Records(plain)
 	for it.Next() {
 		r := &it.Record
@@ -177,7 +186,7 @@ func findRecord(v batch.View, ts, start int64) findResult {
 		}
 	}
 	if it.Err() != nil {
-		return opaque
+		return opaque(v, start)
 	}
 	return findResult{offset: v.NextOffset()}
 }

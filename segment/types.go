@@ -141,6 +141,8 @@ type Job struct {
 	Run   func() any
 	Short bool // it does not block: the core's own thread may do it, between two turns
 	Opens bool // a small file for a reader, of which there may be thousands: few had better run at a time
+
+	Inflates bool // a client's batch, which may take long: what writes must not wait for that
 }
 
 // Result answers Read, FindTime and FindMaxTime.

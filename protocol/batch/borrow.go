@@ -38,11 +38,15 @@ type largeBuffer struct {
 	idle  *time.Timer
 }
 
-// borrowInflated is Inflate into memory that is valid until free is called. Of LZ4 it takes one frame as Kafka reads
-// it, where the library would take more.
-func (v View) borrowInflated(limit int) (plain []byte, free func(), err error) {
+// BorrowInflated is Inflate into memory that is valid until free is called, which is due after an error, too. Beyond
+// UsualInflated it waits for its turn. Of LZ4 it takes one frame as Kafka reads it, where the library would take more.
+func (v View) BorrowInflated(limit int) (plain []byte, free func(), err error) {
+	if v.Codec() == None {
+		plain, err = v.Inflate(nil, limit)
+		return plain, func() {}, err
+	}
 	if v.Codec() == LZ4 {
-		if _, whole := frameLZ4(v.RecordBytes()); !whole {
+		if _, whole := frameLZ4(v.RecordBytes(), false); !whole {
 			return nil, func() {}, ErrInflate
 		}
 	}

@@ -36,7 +36,7 @@ func frame(c Codec, b []byte) (most int64, whole bool) {
 	case Snappy:
 		return frameSnappy(b)
 	case LZ4:
-		return frameLZ4(b)
+		return frameLZ4(b, false)
 	case Zstd:
 		return frameZstd(b)
 	}
@@ -130,8 +130,8 @@ func snappyBegins(b []byte) (size int64, ok bool) {
 	return int64(n), at <= len(b)
 }
 
-// frameLZ4 walks the blocks up to the end mark (LZ4 Frame Format 1.6).
-func frameLZ4(b []byte) (most int64, whole bool) {
+// frameLZ4 walks the blocks up to the end mark (LZ4 Frame Format 1.6). Closely: and their sequences.
+func frameLZ4(b []byte, closely bool) (most int64, whole bool) {
 	flags, block, at, ok := headerLZ4(b)
 	if !ok {
 		return 0, false
@@ -149,14 +149,19 @@ func frameLZ4(b []byte) (most int64, whole bool) {
 		if n == 0 {
 			return most, at+behind == len(b)
 		}
-		if n&blockStored != 0 {
-			n &^= blockStored
-			most += int64(n)
-		} else {
-			most += lz4Ratio * int64(n)
-		}
-		if n > block {
+		stored := n&blockStored != 0
+		n &^= blockStored
+		// To Kafka's reader an empty block is the end mark.
+		if n > min(block, len(b)-at) || n == 0 && at+sum+4+behind != len(b) {
 			break
+		}
+		switch {
+		case stored:
+			most += int64(n)
+		case closely && !endsWellLZ4(b[at:at+n], block):
+			return 0, false
+		default:
+			most += lz4Ratio * int64(n)
 		}
 		at += n + sum
 	}

@@ -24,10 +24,13 @@ const faultsMax = 100_000
 // times. The greatest time of a good batch becomes that of its records, in place. It
 // allocates and belongs off the cores.
 func Inspect(v View, l *Limits, limit int) (protocol.Code, []RecordFault) {
-	plain, free, err := v.borrowInflated(limit)
+	plain, free, err := v.BorrowInflated(limit)
 	defer free()
 	if err != nil {
 		return inflateCode(err), nil
+	}
+	if l.breaksLZ4(v) {
+		return protocol.InvalidRecord, nil
 	}
 	if l.pass(v, plain) {
 		return protocol.None, nil

@@ -59,7 +59,7 @@ func dialects(t *testing.T, plain []byte) (all []payload) {
 	_, _ = z.Write(plain[:50])
 	_ = z.Flush()
 	d, _ := zstd.NewWriter(nil, zstd.WithEncoderDictRaw(7, plain))
-	return append(all,
+	return append(append(all, blocksOfLZ4(plain)...),
 		payload{"named", Gzip, must(finish(&named, g, plain))},
 		payload{"raw", Snappy, s2.EncodeSnappy(nil, plain)},
 		payload{"S2", Snappy, s2.EncodeBest(nil, plain)},
@@ -67,6 +67,46 @@ func dialects(t *testing.T, plain []byte) (all []payload) {
 		payload{"legacy", LZ4, framed(t, plain, lz4.LegacyOption(true))},
 		payload{"stream", Zstd, must(finish(&stream, z, plain[50:]))},
 		payload{"dictionary", Zstd, d.EncodeAll(plain, nil)})
+}
+
+// blocksOfLZ4 are frames that are made by hand.
+func blocksOfLZ4(plain []byte) []payload {
+	stored := func(b []byte) []byte {
+		return append(binary.LittleEndian.AppendUint32(nil, blockStored|uint32(len(b))), b...)
+	}
+	return []payload{
+		frameOf("an empty block first", stored(nil), stored(plain)),
+		frameOf("an empty block between", stored(plain[:50]), stored(nil), stored(plain[50:])),
+		frameOf("an empty block last", stored(plain), stored(nil)),
+	}
+}
+
+func frameOf(name string, blocks ...[]byte) payload {
+	head := []byte{4, 0x22, 0x4d, 0x18, lz4Usual, 0x40}
+	return payload{name, LZ4, slices.Concat(head, []byte{byte(xxh32(head[4:]) >> 8)}, slices.Concat(blocks...), make([]byte, 4))}
+}
+
+// A block has to end with literals, which our decoder does not mind.
+func TestKafkaReadsEndsOfBlocks(t *testing.T) {
+	l, room := limits(), make([]byte, 4096)
+	l.Level = LevelFull
+	header := build(t, Options{}, []record{{millis: l.Now, value: make([]byte, 40)}})
+	plain := header.RecordBytes() // ends with 41 zeros
+	var all []payload
+	for last := -1; last < 8; last++ {
+		first := len(plain) - 10 - max(last, 0)
+		block := slices.Concat([]byte{15<<4 | (10 - 4), byte(first - 15)}, plain[:first], []byte{1, 0})
+		if last >= 0 {
+			block = append(append(block, byte(last<<4)), make([]byte, last)...)
+		}
+		all = append(all, frameOf(fmt.Sprint(last, " literals"), binary.LittleEndian.AppendUint32(nil, uint32(len(block))), block))
+	}
+	for i, verdict := range kafkaReads(t, header, all) {
+		good, _ := Glance(all[i].batch(header), &l, room)
+		if code, _ := check(all[i].batch(header), &l); good != (verdict == "ok") || good != (code == protocol.None) {
+			t.Errorf("%s: %v at a glance, then %v; Kafka: %s", all[i].name, good, code, verdict)
+		}
+	}
 }
 
 // headers are payloads with every value of the bytes that say how they are to be read.

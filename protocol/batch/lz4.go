@@ -76,6 +76,33 @@ func blocksLZ4(dst, b []byte, most int) (plain, rest []byte, ok bool) {
 	return nil, nil, false
 }
 
+// endsWellLZ4 says whether a compressed block ends as liblz4 demands: with five literals or more, and no match that
+// begins in the last twelve bytes of the room for it (LZ4 Block Format, "End of block conditions").
+func endsWellLZ4(b []byte, room int) bool {
+	const lastLiterals, lastMatch, leastMatch = 5, 12, 4
+	at := 0
+	length := func(n int) int {
+		for more := n == 15; more && at < len(b); at++ {
+			n, more = n+int(b[at]), b[at] == 255
+		}
+		return n
+	}
+	for made := 0; at < len(b); {
+		token := int(b[at])
+		at++
+		literals := length(token >> 4)
+		if at += literals; at >= len(b) {
+			return at == len(b) && (made == 0 || literals >= lastLiterals)
+		}
+		if made += literals; made > room-lastMatch {
+			break
+		}
+		at += 2 // the match's offset
+		made += length(token&15) + leastMatch
+	}
+	return false
+}
+
 // xxh32 is XXH32 with the seed 0 (xxHash specification 0.2.0). The libraries at hand export only XXH64.
 func xxh32(b []byte) uint32 {
 	const p1, p2, p3, p4, p5 = 0x9E3779B1, 0x85EBCA77, 0xC2B2AE3D, 0x27D4EB2F, 0x165667B1

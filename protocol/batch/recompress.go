@@ -13,7 +13,7 @@ import (
 // as Kafka makes it. Limit bounds what the records may inflate to. It allocates and
 // belongs off the cores.
 func Recompress(v View, to Codec, level, limit int) (View, protocol.Code) {
-	plain, free, err := v.borrowInflated(limit)
+	plain, free, err := v.BorrowInflated(limit)
 	defer free()
 	if err != nil {
 		return nil, inflateCode(err)

@@ -28,6 +28,10 @@ type Limits struct {
 // zstdVersion is the first Produce version whose clients know zstd (KIP-110).
 const zstdVersion = 7
 
+// densest is how many records a byte is believed to stand for. Small batches that claim billions would each fill a
+// segment's offsets.
+const densest = 4
+
 // One takes the single batch that a partition of a Produce request must hold. None,
 // several, or an old format are InvalidRecord, and bytes behind it that are not a
 // whole batch are left out, as Kafka does. It looks at length and magic only;
@@ -91,6 +95,7 @@ func Glance(v View, l *Limits, room []byte) (good bool, used int) {
 	switch v.Codec() {
 	case LZ4:
 		dst, good = usualLZ4(dst, src)
+		good = good && !l.breaksLZ4(v)
 	case Snappy:
 		var err error
 		dst, err = inflateSnappy(dst, src, len(room))
@@ -102,6 +107,15 @@ func Glance(v View, l *Limits, room []byte) (good bool, used int) {
 		return false, len(room)
 	}
 	return l.pass(v, dst), max(len(dst), len(src))
+}
+
+// breaksLZ4 looks for what our decoder takes and liblz4 does not. That costs about as much as to inflate.
+func (l *Limits) breaksLZ4(v View) bool {
+	if l.Level != LevelFull || v.Codec() != LZ4 {
+		return false
+	}
+	_, whole := frameLZ4(v.RecordBytes(), true)
+	return !whole
 }
 
 // pass says whether a batch's records, without compression, are good beyond doubt. Then it sets their greatest time.
@@ -165,5 +179,5 @@ func (l *Limits) plausible(v View) bool {
 		}
 	}
 	most, whole := frame(v.Codec(), v.RecordBytes())
-	return whole && int64(v.Count())*minRecord <= most
+	return whole && int64(v.Count()) <= min(most/minRecord, densest*int64(len(v)))
 }

@@ -300,3 +300,21 @@ func BenchmarkValidate(b *testing.B) {
 		}
 	}
 }
+
+// Runs of one byte make room for any count in a few KB.
+func TestDenseCountsAreNotBelieved(t *testing.T) {
+	l := limits()
+	header := build(t, Options{}, []record{{millis: l.Now}})
+	binary.BigEndian.PutUint32(header[posCount:], 1<<24)
+	binary.BigEndian.PutUint32(header[posLastDelta:], 1<<24-1)
+	b := []byte{0x28, 0xb5, 0x2f, 0xfd, 0, 0x38}
+	for i := range 1000 {
+		b = binary.LittleEndian.AppendUint32(b, uint32(zstdBlock<<3|zstdRLE<<1|i/999))
+	}
+	if _, whole := frameZstd(b); !whole {
+		t.Fatal("no frame")
+	}
+	if code, _ := check(payload{"runs", Zstd, b}.batch(header), &l); code == protocol.None {
+		t.Error("it is taken")
+	}
+}

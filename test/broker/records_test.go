@@ -135,3 +135,47 @@ func offsetAt(t *testing.T, conn net.Conn, topic string, millis int64) int64 {
 	}
 	return p.Offset
 }
+
+// The time that a batch is given when it is compressed anew has been checked.
+func TestRecompressedTimesAreChecked(t *testing.T) {
+	t.Parallel()
+	p := Start(t, "")
+	createTopic(t, client(t, p), "t", 1, map[string]string{"compression.type": "lz4"})
+	conn, now := p.Dial(t), time.Now().UnixMilli()
+	for ahead, want := range map[int64]protocol.Code{1000: protocol.None, 48 * hourMillis: protocol.InvalidTimestamp} {
+		late := plainRecord(1)
+		late.Time = ahead
+		b := forge(now, plainRecord(0), late)
+		b.Max = now
+		if code, _ := produce(t, conn, "t", 9, b.Compress(batch.Gzip).Bytes()); code != want {
+			t.Errorf("%d ms ahead: %v", ahead, code)
+		}
+	}
+}
+
+// Words about a bad record take a hundred times its bytes, so only so many are named, and of a batch all or none.
+func TestRecordErrorsHaveABound(t *testing.T) {
+	t.Parallel()
+	p := Start(t, "")
+	createTopic(t, client(t, p), "t", 20, nil)
+	var records []forgedRecord
+	for i := range int64(400) {
+		records = append(records, plainRecord(i))
+	}
+	req := produceOf("t", forge(time.Now().UnixMilli()+48*hourMillis, records...).Bytes())
+	req.Version = 9
+	for topic := &req.Topics[0]; len(topic.Partitions) < 20; {
+		next := topic.Partitions[0]
+		next.Partition = int32(len(topic.Partitions))
+		topic.Partitions = append(topic.Partitions, next)
+	}
+	named := map[int]int{}
+	for _, p := range exchange(t, p.Dial(t), req).(*kmsg.ProduceResponse).Topics[0].Partitions {
+		if named[len(p.ErrorRecords)]++; protocol.Code(p.ErrorCode) != protocol.InvalidTimestamp {
+			t.Errorf("partition %d: %v", p.Partition, p.ErrorCode)
+		}
+	}
+	if named[400] == 0 || named[0] == 0 || named[400]+named[0] != 20 {
+		t.Errorf("batches by the records that are named: %v", named)
+	}
+}
