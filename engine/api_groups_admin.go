@@ -110,7 +110,6 @@ func (c *Core) deleteGroups(rq *request.Request, req *kmsg.DeleteGroupsRequest) 
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	slices.Sort(req.Groups)
 	req.Groups = slices.Compact(req.Groups)
-	rq.LimitWait()
 	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(req.Groups))
 	c.gather(c.groupCores(req.Groups), func(on *Core, i int, ok func()) {
 		on.emptyShares(req.Groups[i], func(on *Core, code protocol.Code) {

@@ -306,7 +306,7 @@ func (g *group) replace(j *joining, m *member, id string) {
 			if g.dead || g.members[id] != m || g.generation != generation {
 				return
 			}
-			m.unstored = false
+			m.unstored = code == protocol.RequestTimedOut // the new id may yet be stored (I11)
 			if code == protocol.None {
 				g.replaced(m, oldLeader)
 				return
@@ -320,7 +320,7 @@ func (g *group) replace(j *joining, m *member, id string) {
 			g.count(m, 1)
 			g.rename(m, oldID)
 			g.alive(m)
-			if code == protocol.RequestTimedOut && g.state == Stable { // the new id may yet be stored (I11)
+			if m.unstored && g.state == Stable { // else the rebalance stores the old one
 				g.c.append(g.home, []Record{g.record(nil)}, func(protocol.Code) {})
 			}
 		})

@@ -155,10 +155,6 @@ func listGroups(req kmsg.Request, resp kmsg.Response) {
 		}
 	case *kmsg.StreamsGroupHeartbeatResponse:
 		resp.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{}
-	case *kmsg.DeleteGroupsResponse:
-		for _, name := range req.(*kmsg.DeleteGroupsRequest).Groups {
-			Add(&resp.Groups).Group = name
-		}
 	}
 }
 

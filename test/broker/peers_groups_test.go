@@ -39,13 +39,12 @@ func groupWrites(t *testing.T, n *brokers.Node) []kmsg.Request {
 		j := done(join(group)).(*kmsg.JoinGroupResponse)
 		return &kmsg.SyncGroupRequest{Version: 3, Group: group, Generation: j.Generation, MemberID: j.MemberID}
 	}
-	for _, req := range []kmsg.Request{sync("rejoined"), sync("left"), commitOf("deleted", 1), commitOf("emptied", 1)} {
+	for _, req := range []kmsg.Request{sync("rejoined"), sync("left"), commitOf("emptied", 1)} {
 		done(req)
 	}
 	return []kmsg.Request{
 		commitOf("committed", 1), sync("synced"), join("rejoined"),
 		&kmsg.LeaveGroupRequest{Version: 3, Group: "left", Members: []kmsg.LeaveGroupRequestMember{{InstanceID: new("one")}}},
-		&kmsg.DeleteGroupsRequest{Groups: []string{"deleted"}},
 		&kmsg.OffsetDeleteRequest{Group: "emptied", Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: "plain",
 			Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{}}}}},
 		&kmsg.ConsumerGroupHeartbeatRequest{Version: 1, Group: "consumer", MemberID: "m", RebalanceTimeoutMillis: 1000,
