@@ -10,6 +10,7 @@
 //	I2  Of two links that one core has dialled for one purpose, nothing of the older is taken after the newer came.
 //	I3  Memory that an operation names is held until its completion, and the socket is closed after that.
 //	I4  A link that is silent for Options.Silence is closed. Who has nothing to say sends pings.
+//	I5  Large messages have a quarter of the core's memory together, or come one at a time: handlers copy them.
 //
 // A message, integers little-endian; the payload has checksums of its own:
 //

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"encoding/binary"
+	"slices"
 	"unsafe"
 
 	"millrace/engine/tlsbuf"
@@ -46,6 +47,7 @@ type input struct {
 	buf      *arena.Buf
 	from, to int // what has come and is not taken
 	fields   Codec
+	large    int  // its part of Set.large
 	filled   bool // the last receive took all that it could
 	flying   bool
 }
@@ -302,30 +304,12 @@ func (l *Link) deliver() {
 
 // receive asks for more of a message that has so many bytes at least. False: there is no memory for it.
 func (l *Link) receive(size int) bool {
-	in, pool := &l.in, l.set.o.Pool
-	var begun []byte
-	have, want := 0, max(size+headerSize, inputLeast)
-	if in.buf != nil {
-		have, begun = len(in.buf.Mem), in.buf.Mem[in.from:in.to]
+	in := &l.in
+	if !l.makeRoom(size) {
+		in.filled = false
+		l.hold()
+		return false
 	}
-	if in.filled {
-		want = max(want, min(2*have, inputMost))
-	}
-	if have < want || have > arena.MaxSize && want < have/2 {
-		b := l.set.memory(want)
-		if b == nil {
-			in.filled = false
-			l.hold()
-			return false
-		}
-		if copy(b.Mem, begun); in.buf != nil {
-			pool.Release(in.buf)
-		}
-		in.buf = b
-	} else if in.from > 0 {
-		copy(in.buf.Mem, begun)
-	}
-	in.from, in.to = 0, len(begun)
 	op := netio.Op{Kind: netio.OpRecv, Fd: l.fd, Tag: l.tag(opRecv), Mem: in.buf.Mem[in.to:]}
 	if size >= largeFrom {
 		op.Mem = in.buf.Mem[in.to : size+headerSize]
@@ -368,6 +352,7 @@ func (l *Link) Close() {
 		l.set.op(netio.Op{Kind: netio.OpShutdown, Flags: netio.Abort, Fd: l.fd, Tag: l.tag(opShutdown)})
 		l.shutting = true
 	}
+	l.set.turns = slices.DeleteFunc(l.set.turns, func(other *Link) bool { return other == l })
 	l.release()
 	l.handler.Closed()
 }
@@ -380,9 +365,7 @@ func (l *Link) release() {
 	for _, x := range l.out.inserts {
 		l.out.bufs = append(l.out.bufs, x.Buf)
 	}
-	if l.in.buf != nil {
-		l.out.bufs = append(l.out.bufs, l.in.buf)
-	}
+	l.dropInput()
 	if l.letGo(); l.tls != nil {
 		l.tls.Release()
 	}

@@ -34,6 +34,8 @@ type Set struct {
 	due     []*Link // have something to send
 	held    []*Link // have something that was not taken, or lack memory
 	spare   []*Link
+	large   int     // bytes of large receive buffers
+	turns   []*Link // wait for one
 	check   clock.Instant
 	stopped bool
 	sealed  tlsbuf.Buffers

@@ -260,14 +260,19 @@ func (s *Set) overtaken(r *Replica, p compact.Purge) bool {
 	return true
 }
 
-// gapMax is how far apart two batches may be: offsets within a segment have 31 bits.
-const gapMax = 1 << 30
+const (
+	// gapMax is how far apart two batches may be: offsets within a segment have 31 bits.
+	gapMax = 1 << 30
+	// fillersMax of them may bridge the gaps of one message. They take memory that nobody has admitted.
+	fillersMax = 256
+	offsetMax  = 1 << 62
+)
 
 func (s *Set) append(r *Replica, m *records, payload []byte) bool {
 	shard, l := s.o.Shard, r.Log
 	first, sound := m.sound(seed(l), payload)
 	switch end := l.Marks().End; {
-	case !sound:
+	case !sound || m.to > offsetMax || (m.to-first)/gapMax > fillersMax:
 		s.say(s.o.Log.Error, "records from a leader are damaged", r, "leader", r.Meta().Leader, "offset", m.from)
 		s.unfollow(r, false)
 		return false
