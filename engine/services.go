@@ -132,6 +132,10 @@ func (l local) DeleteBefore(offset int64, then func(code protocol.Code)) {
 	}
 	last := c.shard.Staged() // what moved the start before may be on its way
 	if offset > l.p.Log.Marks().Start {
+		if !c.shard.AdmitStart(l.p.Log, offset) {
+			then(protocol.KafkaStorageError)
+			return
+		}
 		last = c.shard.SetStart(l.p.Log, offset)
 		c.reads.wake(c, l.p)
 	}

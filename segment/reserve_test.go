@@ -172,3 +172,36 @@ func TestStopWithAJournalThatIsUsedUp(t *testing.T) {
 	r.open()
 	r.stop()
 }
+
+// Clients do not use the journal up, so that a start which frees a segment still becomes durable.
+func TestRoomIsLeftToFreeSpace(t *testing.T) {
+	r := newRig(t, 10)
+	r.topic(1, 1, DefaultConfig())
+	r.open()
+	s, l := r.shards[0], r.log(firstTP)
+	for range 300 {
+		r.put(l, makeBatch(t, 1, 10, r.now.Wall, 1))
+	}
+	r.settle()
+	r.fillDisk(nil)
+	for offset := l.marks.Start + 1; ; offset++ {
+		if !s.AdmitStart(l, offset) {
+			if offset = l.marks.End; s.AdmitMarker(100) != Full || !s.AdmitStart(l, offset) {
+				t.Fatal("a marker is admitted, or the end of a segment is not")
+			}
+		}
+		s.SetStart(l, offset)
+		for range 10 {
+			r.turn()
+			r.perform(len(r.waiting))
+		}
+		if s.Durable() != s.Staged() {
+			t.Fatalf("the journal is used up at %d", offset)
+		}
+		if offset >= l.marks.High {
+			break
+		}
+	}
+	r.fs.SetCapacity(0)
+	r.stop()
+}

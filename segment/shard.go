@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -380,11 +381,24 @@ func (s *Shard) AdmitMarker(bytes int) Admission {
 	switch {
 	case s.err != nil:
 		return Dead
-	case !s.j.HasRoom(s.j.Need(int64(bytes))),
+	case !s.j.HasRoom(s.j.Need(int64(bytes))), s.lastRoom(bytes),
 		!s.mem.roomFor(int64(bytes), false) && len(s.mem.reserve) < reserveBufs/2:
 		return Full
 	}
 	return Admitted
+}
+
+// AdmitStart says whether a client may move a log's start there.
+func (s *Shard) AdmitStart(l *Log, offset int64) bool {
+	frees := func(g *seg) bool { return l.marks.Start < g.end && g.end <= offset }
+	return !s.lastRoom(0) || slices.ContainsFunc(l.segs, frees)
+}
+
+// lastRoom says that so many bytes would take from what a full disk needs to get free: segments go only when their
+// log's new start is in the journal.
+func (s *Shard) lastRoom(bytes int) bool {
+	total, _ := s.j.Size()
+	return (s.full || s.j.Failing()) && !s.j.HasRoom(s.j.Need(int64(bytes))+total/128)
 }
 
 func (s *Shard) admit(bytes, reserve int64) Admission {
