@@ -301,7 +301,7 @@ func nextEntry(b, placed []byte) (e Entry, payload, rest, behind []byte, rule st
 		return e, nil, nil, nil, ruleLength
 	case le.Uint32(b[4:]) != entryCRC(b, first):
 		return e, nil, nil, nil, ruleCRC
-	case e.Kind < Append || e.Kind > Through:
+	case e.Kind < Append || e.Kind > Through || e.Kind == 2: // which was a truncation once
 		return e, nil, nil, nil, "unknown kind"
 	case b[1]&^flagsAll != 0:
 		return e, nil, nil, nil, "unknown flag"

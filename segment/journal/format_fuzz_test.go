@@ -18,10 +18,10 @@ func sampleCommit() []byte {
 	b := make([]byte, commitHeaderSize)
 	n, sum := uint32(0), uint32(0)
 	var placed []byte
-	for i := uint8(Append); i <= uint8(Drop)+1; i++ {
-		kind, flags, pos := i, uint8(flagFirst), uint32(0)
-		if i > uint8(Drop) {
-			kind, flags, pos = uint8(Append), flagFirst|flagOutOfLine, 8192+samplePos
+	for i, k := range []Kind{Append, Start, Drop, High, Append} {
+		kind, flags, pos := uint8(k), uint8(flagFirst), uint32(0)
+		if i > 0 && k == Append {
+			flags, pos = flagFirst|flagOutOfLine, 8192+samplePos
 		}
 		payload := bytes.Repeat([]byte{kind}, int(kind)*10)
 		var first []byte
