@@ -114,7 +114,7 @@ func (b *produceTable) take(c *Core, rq *hot.ProduceRequest) *produceTask {
 	t.names, t.txn, t.topics, t.parts = t.names[:0], t.txn[:0], t.topics[:0], t.parts[:0]
 	for i := range t.subs {
 		s := &t.subs[i]
-		s.at, s.last, s.open, s.used, s.holdsUp, s.notBefore = 0, 0, 0, false, false, 0
+		*s = produceSub{task: t, home: s.home, core: s.core}
 	}
 	return t
 }

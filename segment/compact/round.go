@@ -268,7 +268,7 @@ func (r *Round) note(v batch.View) error {
 		for _, k := range some {
 			if !k.keyless && k.offset >= r.mapFrom && !r.keys.put(k.hash, k.offset) {
 				if r.full, r.result.Full = true, true; r.keys.Latest() < r.o.FirstDirty {
-					r.reach(k.offset - 1) // one batch has more keys than the map takes
+					r.reach(min(k.offset-1, v.LastOffset())) // one batch has more keys than the map takes
 				}
 				return nil
 			}

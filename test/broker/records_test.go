@@ -169,13 +169,16 @@ func TestRecordErrorsHaveABound(t *testing.T) {
 		next.Partition = int32(len(topic.Partitions))
 		topic.Partitions = append(topic.Partitions, next)
 	}
-	named := map[int]int{}
-	for _, p := range exchange(t, p.Dial(t), req).(*kmsg.ProduceResponse).Topics[0].Partitions {
-		if named[len(p.ErrorRecords)]++; protocol.Code(p.ErrorCode) != protocol.InvalidTimestamp {
-			t.Errorf("partition %d: %v", p.Partition, p.ErrorCode)
+	conn := p.Dial(t)
+	for range 3 { // each request anew
+		named := map[int]int{}
+		for _, p := range exchange(t, conn, req).(*kmsg.ProduceResponse).Topics[0].Partitions {
+			if named[len(p.ErrorRecords)]++; protocol.Code(p.ErrorCode) != protocol.InvalidTimestamp {
+				t.Errorf("partition %d: %v", p.Partition, p.ErrorCode)
+			}
 		}
-	}
-	if named[400] == 0 || named[0] == 0 || named[400]+named[0] != 20 {
-		t.Errorf("batches by the records that are named: %v", named)
+		if named[400] == 0 || named[0] == 0 || named[400]+named[0] != 20 {
+			t.Errorf("batches by the records that are named: %v", named)
+		}
 	}
 }
