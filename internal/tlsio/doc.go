@@ -8,7 +8,8 @@
 //
 // Invariants:
 //
-//	I1  A handshake uses the material that was current at its first step. Material that fails to load changes nothing.
+//	I1  A handshake uses the material that was current at its first step. Of material that fails to load only
+//	    revocations are taken.
 //	I2  Ticket keys belong to one version of one listener's material: no session is resumed under another trust.
 //	I3  The chain, revocation and the mapping to a principal are checked in every handshake, resumed ones too.
 //	I4  What a client can make crypto/tls buffer or compute without sending data is bounded.

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"millrace/internal/tlsio/keystore"
@@ -16,10 +17,11 @@ import (
 	"millrace/internal/tlsio/trust"
 )
 
-// material is one version of a listener's keys and authorities.
+// material is one version of a listener's keys, authorities and revocations.
 type material struct {
 	config  *tls.Config
 	sum     [sha256.Size]byte // of the files
+	revoked atomic.Pointer[serials]
 	expires expiries
 
 	tickets [][32]byte // the newest first; these two are guarded by Server.mu
@@ -40,16 +42,17 @@ func (s *Server) load(old *material) (*material, error) {
 	sum := sha256.New()
 	keys, errKeys := s.o.Keys.Read(sum)
 	roots, errTrust := s.o.Trust.Read(sum)
+	crls, errCRLs := s.o.CRLs.Read(sum)
 	config, err := s.o.config()
-	if err = cmp.Or(err, errKeys, errTrust); err != nil {
+	if err = cmp.Or(err, errKeys, errTrust, errCRLs); err != nil {
 		return nil, err
 	}
 	m := &material{config: config, expires: expiries{}}
-	if sum.Sum(m.sum[:0]); old != nil && m.sum == old.sum {
+	if sum.Sum(m.sum[:0]); old != nil && m.sum == old.sum && s.Failure() == "" { // else see revokeAnyway
 		return old, nil
 	}
 	config.VerifyConnection = func(state tls.ConnectionState) error { return s.verify(m, &state) }
-	return m, cmp.Or(m.setKeys(keys), m.setTrust(roots))
+	return m, cmp.Or(m.setKeys(keys), m.setTrust(roots), m.setCRLs(crls))
 }
 
 func (m *material) setKeys(store *keystore.Store) (err error) {
@@ -106,7 +109,7 @@ func (s *Server) verify(m *material, state *tls.ConnectionState) error {
 		return nil
 	}
 	chains, err := trust.Chains(state.PeerCertificates, m.config.ClientCAs, x509.ExtKeyUsageClientAuth)
-	if err = cmp.Or(err, s.revoked.Load().check(chains)); err == nil {
+	if err = cmp.Or(err, m.revoked.Load().check(chains)); err == nil {
 		_, err = s.principal(state.PeerCertificates)
 	}
 	return err
@@ -160,7 +163,8 @@ func (s *Server) usable(m *material) error {
 		return nil
 	}
 	if _, err := trust.Server(parsed(m.config.Certificates[0]), m.config.ClientCAs, ""); err != nil {
-		return fmt.Errorf("other brokers with this trust store would refuse the certificate: %w", err)
+		// Not err's words, which may have the time in them: each new text is logged.
+		return errors.New("other brokers would refuse the certificate: no valid chain leads to the trust store")
 	}
 	return nil
 }

@@ -5,50 +5,54 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"maps"
 	"slices"
+
+	"millrace/internal/tlsio/keystore"
 )
 
-// revocations are one version of a listener's CRLs. They are loaded apart from its material, so that a bad key store
-// does not keep a revoked client in.
-type revocations struct {
-	sum     [sha256.Size]byte // of the files
-	serials map[serial]bool
-	expires expiries
-}
+// serials are certificates that are revoked.
+type serials map[serial]bool
 
 // serial identifies a certificate (RFC 5280, 4.1.2.2).
 type serial struct{ issuer, number string }
 
-// loadRevocations does not check signatures: the file is the operator's, as the trust store is, and it can only refuse.
-func (s *Server) loadRevocations() (changed bool, err error) {
-	sum := sha256.New()
-	store, err := s.o.CRLs.Read(sum)
-	if err != nil {
-		return false, err
-	}
-	r, old := &revocations{serials: map[serial]bool{}, expires: expiries{}}, s.revoked.Load()
-	if sum.Sum(r.sum[:0]); old != nil && r.sum == old.sum {
-		return false, nil
-	}
+// setCRLs does not check signatures: the file is the operator's, as the trust store is, and it can only refuse.
+func (m *material) setCRLs(store *keystore.Store) error {
 	lists, err := store.CRLs()
 	if err != nil {
-		return false, fmt.Errorf("revocation lists: %w", err)
+		return fmt.Errorf("revocation lists: %w", err)
 	}
 	for _, l := range lists {
-		r.expires.note("crl", l.NextUpdate)
+		m.expires.note("crl", l.NextUpdate)
+	}
+	m.revoked.Store(serials{}.with(lists))
+	return nil
+}
+
+// revokeAnyway adds the present lists to material that could not be replaced. Its own stay, as its authorities do.
+func (s *Server) revokeAnyway(m *material) {
+	if store, err := s.o.CRLs.Read(sha256.New()); err == nil {
+		lists, _ := store.CRLs() // none if they are what has failed
+		m.revoked.Store(m.revoked.Load().with(lists))
+	}
+}
+
+func (r serials) with(lists []*x509.RevocationList) *serials {
+	all := maps.Clone(r)
+	for _, l := range lists {
 		issuer := l.Issuer.String()
 		for _, e := range l.RevokedCertificateEntries {
-			r.serials[serial{issuer, e.SerialNumber.String()}] = true
+			all[serial{issuer, e.SerialNumber.String()}] = true
 		}
 	}
-	s.revoked.Store(r)
-	return true, nil
+	return &all
 }
 
 // check refuses verified chains that have a revoked certificate.
-func (r *revocations) check(chains [][]*x509.Certificate) error {
+func (r serials) check(chains [][]*x509.Certificate) error {
 	for _, c := range slices.Concat(chains...) {
-		if len(r.serials) > 0 && r.serials[serial{c.Issuer.String(), c.SerialNumber.String()}] {
+		if len(r) > 0 && r[serial{c.Issuer.String(), c.SerialNumber.String()}] {
 			return &tls.CertificateVerificationError{
 				UnverifiedCertificates: chains[0], Err: fmt.Errorf("certificate %X is revoked", c.SerialNumber),
 			}

@@ -2,9 +2,7 @@ package tlsio
 
 import (
 	"crypto/tls"
-	"errors"
 	"fmt"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,7 +15,6 @@ import (
 type Server struct {
 	o       Options
 	current atomic.Pointer[material]
-	revoked atomic.Pointer[revocations]
 	mu      sync.Mutex             // one reload at a time
 	failure atomic.Pointer[string] // of the last one
 
@@ -34,25 +31,10 @@ func New(o Options) (*Server, error) {
 }
 
 // Reload reads the files again for the handshakes to come, and rotates the ticket keys when they are due. After an
-// error what could not be loaded stays as it was.
+// error the old material stays in use, and what is newly revoked is refused as well.
 func (s *Server) Reload(now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	revoked, errRevoked := s.loadRevocations()
-	changed, err = s.loadMaterial(now)
-	failure := ""
-	if err = errors.Join(err, errRevoked); err != nil {
-		err = fmt.Errorf("TLS of listener %s: %w", s.o.Name, err)
-		failure = err.Error()
-	}
-	s.failure.Store(&failure)
-	return changed || revoked, err
-}
-
-// Failure is why the last reload failed, or "".
-func (s *Server) Failure() string { return *s.failure.Load() }
-
-func (s *Server) loadMaterial(now time.Time) (changed bool, err error) {
 	old := s.current.Load()
 	m, err := s.load(old)
 	if old != nil {
@@ -60,7 +42,13 @@ func (s *Server) loadMaterial(now time.Time) (changed bool, err error) {
 			err = s.succeeds(m, old)
 		}
 	}
+	failure := ""
+	defer s.failure.Store(&failure)
 	if err != nil {
+		err = fmt.Errorf("TLS of listener %s: %w", s.o.Name, err)
+		if failure = err.Error(); old != nil {
+			s.revokeAnyway(old)
+		}
 		return false, err
 	}
 	if mutant.SharedTickets {
@@ -70,6 +58,9 @@ func (s *Server) loadMaterial(now time.Time) (changed bool, err error) {
 	s.current.Store(m)
 	return m != old, nil
 }
+
+// Failure is why the last reload failed, or "".
+func (s *Server) Failure() string { return *s.failure.Load() }
 
 // Config is for net/http. It follows reloads.
 func (s *Server) Config() *tls.Config {
@@ -95,10 +86,8 @@ func (s *Server) count(state *tls.ConnectionState) {
 
 // Figures are for metrics.
 func (s *Server) Figures() status.TLS {
-	expires := maps.Clone(s.current.Load().expires)
-	maps.Copy(expires, s.revoked.Load().expires)
 	return status.TLS{
 		Listener: s.o.Name, Full: s.full.Load(), Resumed: s.resumed.Load(), Failed: s.failed.Load(),
-		Stale: s.Failure() != "", Expires: expires,
+		Stale: s.Failure() != "", Expires: s.current.Load().expires,
 	}
 }

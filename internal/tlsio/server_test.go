@@ -105,6 +105,13 @@ func TestRevocationDoesNotWaitForKeys(t *testing.T) {
 		if err := dial(s, c).Err; !strings.Contains(fmt.Sprint(err), "revoked") {
 			t.Errorf("%x: %v", version, err)
 		}
+		pki.Write(dir, "crl", ca.CRL())
+		if _, err := s.Reload(time.Now()); err == nil || dial(s, c).Err == nil {
+			t.Error("a reload that has failed lets in more")
+		}
+		pki.Write(dir, "k", broker.PEM())
+		reload(t, s, 0)
+		must(t, dial(s, c).Err)
 	}
 }
 

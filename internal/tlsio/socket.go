@@ -56,7 +56,7 @@ func (s *Server) verifyPeer(m *material, state *tls.ConnectionState, host string
 		host = ""
 	}
 	chains, err := trust.Server(state.PeerCertificates, m.config.ClientCAs, host)
-	return cmp.Or(err, s.revoked.Load().check(chains))
+	return cmp.Or(err, m.revoked.Load().check(chains))
 }
 
 // Binding is a value that only the two ends of this connection have (RFC 9266).
