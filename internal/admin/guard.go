@@ -18,7 +18,7 @@ func guard(g *access.Gate, api, console http.Handler) http.Handler {
 		}
 		path, need := r.URL.Path, access.Admin
 		switch {
-		case path == "/healthz" || path == "/readyz" || path == "/v1/status/ready":
+		case isProbe(path):
 			if g.Who(r).Role == access.None {
 				w = terse{w}
 			}
@@ -43,6 +43,10 @@ func guard(g *access.Gate, api, console http.Handler) http.Handler {
 		api.ServeHTTP(o, r)
 		g.Record(r, "", o.failed)
 	})
+}
+
+func isProbe(path string) bool {
+	return path == "/healthz" || path == "/readyz" || path == "/v1/status/ready"
 }
 
 // terse gives strangers a probe's status without its reasons, which name topics and files.

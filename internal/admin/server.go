@@ -84,15 +84,17 @@ func Start(o Options) (*Server, error) {
 	if o.Console != nil {
 		console = o.Console(src.observer, api)
 	}
+	open := &conns{loose: make(map[net.Conn]bool)}
 	s.http = &http.Server{
-		Handler:           guard(o.Gate, api, console),
+		Handler:           open.protect(o.Gate, guard(o.Gate, api, console)),
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
-		ConnState:         (&conns{idle: make(map[net.Conn]bool)}).changed,
+		ConnState:         open.changed,
+		ConnContext:       withConn,
 		ErrorLog:          slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug),
 	}
 	go func() { s.done <- s.http.Serve(l) }()
