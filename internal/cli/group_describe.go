@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sort"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -96,6 +97,17 @@ func numberOrDash[N int32 | int64](n *N) string {
 // owner is the member that a partition is assigned to.
 type owner struct{ member, instance, client, host string }
 
+// short keeps both ends of names that are longer than honest ones: each row has them, and a client may choose 32 KB.
+func (o owner) short() owner {
+	const end = 256
+	for _, name := range []*string{&o.member, &o.instance, &o.client} {
+		if s := *name; len(s) > 2*end {
+			*name = strings.ToValidUTF8(s[:end]+"…"+s[len(s)-end:], "")
+		}
+	}
+	return o
+}
+
 func (a *App) groupDetail(ctx context.Context, group string) (*groupDetail, error) {
 	g, err := a.describeGroup(ctx, group)
 	if err != nil {
@@ -129,7 +141,7 @@ func (a *App) groupDetail(ctx context.Context, group string) (*groupDetail, erro
 	for topic, parts := range places {
 		for _, p := range parts {
 			at := place{topic, p}
-			r := lagOf(at, commits, start[at], end[at], owners[at])
+			r := lagOf(at, commits, start[at], end[at], owners[at].short())
 			if lag, told := lags[at]; told && lag >= 0 {
 				r.Lag = &lag
 			}

@@ -102,9 +102,14 @@ const slow = 60
 // lagging says how far the group is behind, and why as far as it shows.
 func lagging(s *figures.GroupState) []string {
 	var total int64
-	worst := s.Furthest()
+	worst, unknown := s.Furthest(), 0
 	for i := range s.Offsets {
-		total += max(s.Offsets[i].Lag, 0)
+		if total += max(s.Offsets[i].Lag, 0); s.Offsets[i].Lag < 0 {
+			unknown++
+		}
+	}
+	if total == 0 && unknown > 0 {
+		return []string{"The lag of " + count(unknown, "partition") + " is not known here; in others there is none."}
 	}
 	if total == 0 {
 		return []string{"All that is committed is at the end: it does not lag."}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -199,16 +200,27 @@ func (a *App) listOffsets(ctx context.Context, places map[string][]int32, ts int
 	if len(req.Topics) == 0 {
 		return out, nil
 	}
-	resp, err := Ask[*kmsg.ListOffsetsResponse](ctx, a, req)
-	if err != nil {
-		return nil, err
-	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			out[place{t.Topic, p.Partition}] = found{p.Offset, p.Timestamp, p.ErrorCode}
+	shards, err := a.sharded(ctx, req)
+	for _, s := range shards {
+		if s.Err == nil {
+			for _, t := range s.Resp.(*kmsg.ListOffsetsResponse).Topics {
+				for _, p := range t.Partitions {
+					out[place{t.Topic, p.Partition}] = found{p.Offset, p.Timestamp, p.ErrorCode}
+				}
+			}
+			continue
+		}
+		refusal, is := errors.AsType[*kerr.Error](s.Err) // by the metadata: no leader, no such topic
+		if !is {
+			return nil, Failed("ListOffsets: %v", brokerFailed(s))
+		}
+		for _, t := range s.Req.(*kmsg.ListOffsetsRequest).Topics {
+			for _, p := range t.Partitions {
+				out[place{t.Topic, p.Partition}] = found{-1, -1, refusal.Code}
+			}
 		}
 	}
-	return out, nil
+	return out, err
 }
 
 // places fills in every partition where a topic's list is empty; unknown topics

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -207,7 +208,10 @@ func (a *App) openTxns(ctx context.Context, places map[string][]int32) ([]openTx
 	}
 	waiting := make(map[string][]int32)
 	for at, s := range stable {
-		if s.code == 0 && s.offset < high[at].offset {
+		if err := Refused(fmt.Sprint(at.topic, "/", at.partition), cmp.Or(s.code, high[at].code), nil); err != nil {
+			return nil, err // "nothing" would be no true answer
+		}
+		if s.offset < high[at].offset {
 			waiting[at.topic] = append(waiting[at.topic], at.partition)
 		}
 	}

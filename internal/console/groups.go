@@ -105,6 +105,8 @@ func (v *visit) completeState(s *status.GroupState, all []position) {
 			if most, s.Behind = p.Lag, nil; p.Member != "" {
 				s.Behind = []status.GroupMember{{ID: p.Member, Client: p.Client, Host: p.Host}}
 			}
+		} else if p.Error != "" {
+			s.Offsets[i].Lag = -1
 		}
 	}
 }
@@ -121,9 +123,12 @@ func group(v *visit) {
 	if v.Title = clip(name, 200); !v.load(&described, "group", "describe", "--", name) || len(described) == 0 {
 		return
 	}
-	g, ages := described[0], make(map[string]string)
+	g, ages, least := described[0], make(map[string]string), ""
+	if slices.ContainsFunc(g.Offsets, func(p position) bool { return p.Error != "" }) {
+		least = "≥ "
+	}
 	v.add(&block{Bare: true, Tiles: []tile{{Label: "State", Value: g.State},
-		{Label: "Members", Value: grouped(g.Members), Note: g.Balancer}, {Label: "Lag", Value: grouped(g.Lag)},
+		{Label: "Members", Value: grouped(g.Members), Note: g.Balancer}, {Label: "Lag", Value: least + grouped(g.Lag)},
 		{Label: "Coordinator", Value: fmt.Sprint("Broker ", g.Coordinator)}}})
 	if s, err := ask[*status.GroupState](v, g.Coordinator, question{What: "explain", Name: name}); !v.failed(err) {
 		v.Commands = append(v.Commands, shell([]string{"group", "explain", "--", name}))

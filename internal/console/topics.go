@@ -82,6 +82,7 @@ func topic(v *visit) {
 			Replicas, ISR     []int32
 			Start             int64 `json:"log_start_offset"`
 			High              int64 `json:"high_watermark"`
+			Error             string
 		} `json:"partition_details"`
 	}
 	var dirs []struct {
@@ -106,6 +107,8 @@ func topic(v *visit) {
 		state := cell{Text: "in sync", Class: "good"}
 		if p.Leader < 0 {
 			state = cell{Text: "offline", Class: "bad"}
+		} else if p.Error != "" {
+			state = cell{Text: p.Error, Class: "bad"}
 		} else if len(p.ISR) < len(p.Replicas) {
 			state = cell{Text: "under-replicated", Class: "warn"}
 		}

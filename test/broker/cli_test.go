@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // cli runs a command of the binary against the broker.
@@ -195,5 +197,28 @@ func TestConsumeCommitsOnlyWhatItPrints(t *testing.T) {
 	all := <-first
 	if _, out, errs := p.cli(t, "", consume...); all+out != "one,two," {
 		t.Errorf("%q, then %q %s", all, out, errs)
+	}
+}
+
+// A member names itself, and its leader assigns what it likes.
+func TestDescribeGroupOfAnOddMember(t *testing.T) {
+	p := Start(t, "", small...)
+	p.cli(t, "", "topic", "create", "there")
+	conn, assignment := p.Dial(t), kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{
+		{Topic: "there", Partitions: []int32{0}}, {Topic: "gone", Partitions: []int32{0}}}}
+	var j *kmsg.JoinGroupResponse
+	await(t, "a coordinator", func() bool {
+		exchange(t, conn, &kmsg.FindCoordinatorRequest{CoordinatorKey: "g"})
+		j = exchange(t, conn, &kmsg.JoinGroupRequest{Version: 5, Group: "g", InstanceID: new(strings.Repeat("<", 30_000)),
+			SessionTimeoutMillis: 300_000, RebalanceTimeoutMillis: 300_000, ProtocolType: "consumer",
+			Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: new(kmsg.ConsumerMemberMetadata).AppendTo(nil)}},
+		}).(*kmsg.JoinGroupResponse)
+		return j.ErrorCode == 0
+	})
+	exchange(t, conn, &kmsg.SyncGroupRequest{Version: 3, Group: "g", Generation: j.Generation, MemberID: j.MemberID,
+		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: j.MemberID, MemberAssignment: assignment.AppendTo(nil)}}})
+	code, out, errs := p.cli(t, "", "group", "describe", "g")
+	if code != 0 || len(out) > 10_000 || !strings.Contains(out, "there") || !strings.Contains(out, "UNKNOWN_TOPIC") {
+		t.Errorf("code %d, %d bytes\n%.2000s%s", code, len(out), out, errs)
 	}
 }

@@ -68,11 +68,13 @@ function prepare(dialog) {
     for (const b of form.querySelectorAll('button:not([type])')) b.disabled = is;
     (is ? cancel : close).focus();
   };
+  let moving; // is called once the moves have begun
   const run = async (url, values, signal, done) => {
     try {
       for await (const e of post(url, values, signal)) {
         const part = e.text?.match(/^(\d+) of (\d+) partitions done/);
         if (part) bar.value = part[1] / Math.max(part[2], 1);
+        if (part) moving?.();
         if (e.html) result.append(parse(e.html));
         else if (e.end === 'ok') done();
         else print(e.text, e.end);
@@ -89,8 +91,14 @@ function prepare(dialog) {
     cancel.onclick = () => {
       if (values.dry || !form.dataset.cancel) return stop.abort();
       ending = 'Ended. Partitions that had arrived stay where they are.';
-      run(form.dataset.cancel, {}, null, () => {});
+      const end = () => run(form.dataset.cancel, {}, null, () => {});
+      moving = () => { // they may still be planned, and then there is nothing to end yet
+        moving = null;
+        end();
+      };
+      if (bar.hasAttribute('value')) moving();
     };
+    moving = null;
     result.replaceChildren();
     busy(true);
     await run(form.action, values, stop.signal, () => {

@@ -71,12 +71,13 @@ func (s *Scan) Run(ctx context.Context, client []kgo.Opt) error {
 	spans = slices.DeleteFunc(spans, func(p cli.Span) bool {
 		return p.Leader >= 0 && max(p.From, s.next[p.Partition]) >= p.End
 	})
+	older := false
 	for i, p := range spans {
 		p.From = max(p.From, s.next[p.Partition])
 		if first := p.End - int64(max(searched/len(spans), 1)); s.From == "" && s.Match != nil && first > p.From {
 			p.From, s.Stopped = first, "Only the newest were searched: say from where to search older ones."
-		} else if s.From == "" && s.Match == nil {
-			p.From = max(p.From, p.End-2*int64(s.Most)) // every other one may be a transaction's marker
+		} else if first = p.End - 2*int64(s.Most); s.From == "" && s.Match == nil && first > p.From {
+			p.From, older = first, true // every other one may be a transaction's marker
 		}
 		err := s.partition(ctx, cl, p)
 		if s.left <= 0 || ctx.Err() != nil {
@@ -87,7 +88,9 @@ func (s *Scan) Run(ctx context.Context, client []kgo.Opt) error {
 			s.Stopped = fmt.Sprintf("Partition %d is left out: %v.", p.Partition, err)
 		}
 	}
-	s.trim()
+	if s.trim(); older && len(s.Records) < s.Most && s.Stopped == "" { // compacted, for example
+		s.Stopped = "Only the newest offsets were read: say from where to read older ones."
+	}
 	return nil
 }
 
