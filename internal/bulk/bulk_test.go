@@ -112,6 +112,7 @@ func Benchmark(b *testing.B) {
 		do   func(p []byte)
 	}{
 		{"CRC", func(p []byte) { CRC(0, p) }}, {"crc32", func(p []byte) { crc32.Update(0, castagnoli, p) }},
+		{"SumsOf", func(p []byte) { SumsOf(p) }},
 		{"Copy", func(p []byte) { Copy(p, src) }}, {"copy", func(p []byte) { copy(p, src) }},
 	} {
 		for _, round := range []int{len(src), len(all)} {
