@@ -175,21 +175,17 @@ func TestStopWithAJournalThatIsUsedUp(t *testing.T) {
 
 // Clients do not use the journal up, so that a start which frees a segment still becomes durable.
 func TestRoomIsLeftToFreeSpace(t *testing.T) {
-	r := newRig(t, 10)
-	r.topic(1, 1, DefaultConfig())
+	r, cfg := newRig(t, 10), DefaultConfig()
+	cfg.SegmentBytes = 32 << 10
+	r.topic(1, 1, cfg)
 	r.open()
 	s, l := r.shards[0], r.log(firstTP)
-	for range 300 {
+	for len(l.segs) < 2 {
 		r.put(l, makeBatch(t, 1, 10, r.now.Wall, 1))
 	}
 	r.settle()
 	r.fillDisk(nil)
-	for offset := l.marks.Start + 1; ; offset++ {
-		if !s.AdmitStart(l, offset) {
-			if offset = l.marks.End; s.AdmitMarker(100) != Full || !s.AdmitStart(l, offset) {
-				t.Fatal("a marker is admitted, or the end of a segment is not")
-			}
-		}
+	start := func(offset int64) {
 		s.SetStart(l, offset)
 		for range 10 {
 			r.turn()
@@ -198,9 +194,18 @@ func TestRoomIsLeftToFreeSpace(t *testing.T) {
 		if s.Durable() != s.Staged() {
 			t.Fatalf("the journal is used up at %d", offset)
 		}
-		if offset >= l.marks.High {
-			break
+	}
+	for s.AdmitStart(l, l.marks.Start+1) {
+		if start(l.marks.Start + 1); len(l.segs) < 2 {
+			t.Fatal("the journal has room")
 		}
+	}
+	end := l.active().base
+	if s.AdmitMarker(100) != Full || !s.AdmitStart(l, end) {
+		t.Fatal("a marker is admitted, or the end of a segment is not")
+	}
+	if start(end); len(l.segs) != 1 || s.AdmitStart(l, l.marks.End) {
+		t.Errorf("%d segments are left, or the active one counts", len(l.segs))
 	}
 	r.fs.SetCapacity(0)
 	r.stop()

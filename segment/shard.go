@@ -390,7 +390,7 @@ func (s *Shard) AdmitMarker(bytes int) Admission {
 
 // AdmitStart says whether a client may move a log's start there.
 func (s *Shard) AdmitStart(l *Log, offset int64) bool {
-	frees := func(g *seg) bool { return l.marks.Start < g.end && g.end <= offset }
+	frees := func(g *seg) bool { return g.sealed() && l.marks.Start < g.end && g.end <= offset }
 	return !s.lastRoom(0) || slices.ContainsFunc(l.segs, frees)
 }
 
@@ -398,7 +398,7 @@ func (s *Shard) AdmitStart(l *Log, offset int64) bool {
 // log's new start is in the journal.
 func (s *Shard) lastRoom(bytes int) bool {
 	total, _ := s.j.Size()
-	return (s.full || s.j.Failing()) && !s.j.HasRoom(s.j.Need(int64(bytes))+total/128)
+	return (s.waits.since != 0 || s.j.Failing()) && !s.j.HasRoom(s.j.Need(int64(bytes))+total/128)
 }
 
 func (s *Shard) admit(bytes, reserve int64) Admission {
