@@ -263,8 +263,8 @@ func (s *Set) overtaken(r *Replica, p compact.Purge) bool {
 const (
 	// gapMax is how far apart two batches may be: offsets within a segment have 31 bits.
 	gapMax = 1 << 30
-	// fillersMax of them may bridge the gaps of one message. They take memory that nobody has admitted.
-	fillersMax = 256
+	// fillersMax may bridge the gaps of one message: what compaction leaves of two years at a million records a second.
+	fillersMax = 1 << 16
 	offsetMax  = 1 << 62
 )
 
