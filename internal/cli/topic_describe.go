@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -139,7 +140,7 @@ func (a *App) partitionRows(ctx context.Context, t *kmsg.MetadataResponseTopic) 
 			Partition: p.Partition, Leader: p.Leader, Epoch: p.LeaderEpoch, Replicas: p.Replicas, InSync: p.ISR,
 			Start: start[at].offset, High: end[at].offset,
 		}
-		if code := end[at].code; code != 0 {
+		if code := cmp.Or(end[at].code, start[at].code); code != 0 {
 			r.Error = codeName(code)
 		}
 		rows = append(rows, r)
