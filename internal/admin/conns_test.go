@@ -35,13 +35,14 @@ func TestManyConnections(t *testing.T) {
 			}
 		}
 	}
-	for range 3 * maxConns { // bodies that never come; the answer shows that the server is at them
+	for range 3 * maxConns { // bodies that never come; the answer before shows that the server is at them
 		conn, err := net.Dial("tcp", s.Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		_, _ = conn.Write([]byte("GET /healthz HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 1\r\n\r\n"))
+		const probe = "GET /healthz HTTP/1.1\r\nHost: x\r\n"
+		_, _ = conn.Write([]byte(probe + "\r\n" + probe + "Content-Length: 1\r\n\r\n"))
 		_ = conn.SetReadDeadline(time.Now().Add(5 * time.Second))
 		if _, err := conn.Read(make([]byte, 1000)); err != nil {
 			t.Fatal(err)
