@@ -41,14 +41,35 @@ func (b *Broker) join() error {
 	k := raftmeta.Broker{ID: b.cfg.NodeID, Rack: b.cfg.Rack, Endpoints: endpoints(b.bound), Identity: id,
 		Journals: int32(b.cfg.Journals), Supports: admin.Supports()}
 	_, _ = rand.Read(k.Incarnation[:]) // never fails, says its documentation
-	out, err := b.agree(raftmeta.Register{Broker: k, Lossless: !lossy})
+	start := raftmeta.Register{Broker: k, Lossless: !lossy, Empty: b.opening.Logs == 0}
+	if b.quorum.Image().Admits(start) != nil { // amid a rolling upgrade
+		start.Empty = false
+	}
+	out, err := b.agree(start)
 	if err != nil {
 		return fmt.Errorf("engine: the cluster does not take this broker: %w", err)
 	}
 	if b.epoch = out.BrokerEpoch; lossy {
 		b.cfg.Log.Warn("acknowledged records may be lost here: its replicas lead again when they have caught up")
 	}
+	if n := awaitingOperator(b.quorum.Image(), k.ID); n > 0 {
+		b.cfg.Log.Warn("no replica is known to be whole: partitions wait for an unclean election",
+			"partitions", n)
+	}
 	return b.markExposed(false)
+}
+
+// awaitingOperator counts the partitions with a replica on a broker that no start of any broker gives a leader.
+func awaitingOperator(img *raftmeta.Image, id protocol.NodeID) (n int) {
+	for _, t := range img.Topics() {
+		unclean := img.Policy(t).Unclean
+		for _, p := range t.Partitions {
+			if !unclean && len(p.ISR)+len(p.ELR) == 0 && len(p.Replicas) > 1 && slices.Contains(p.Replicas, id) {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // agreeOnPolicy makes settings of this broker the cluster's defaults where it has none: all have to go by the same.

@@ -30,6 +30,15 @@ func restored(t *testing.T, m *Image) *Image {
 	return m
 }
 
+func TestEmptyBrokersNeedTheirLevel(t *testing.T) {
+	for level := range int16(EmptyRules + 1) {
+		m, _ := Suppose(Empty(), SetFeatures{[]Feature{{Rules, level}}})
+		if m.Admits(Register{}) != nil || (m.Admits(Register{Empty: true}) == nil) != (level == EmptyRules) {
+			t.Errorf("at level %d", level)
+		}
+	}
+}
+
 func TestOnlyWhatIsUsedNeedsTheNewSnapshot(t *testing.T) {
 	for _, pair := range [][2]Command{
 		{CreateACLs{[]acl.Binding{reads("a")}}, DeleteACLs{[]acl.Filter{acl.Everything()}}},

@@ -38,19 +38,19 @@ func (c Register) apply(b *builder) Outcome {
 		return out
 	}
 	b.putBroker(k)
-	b.restarted(k.ID, same && c.Lossless || mutant.LossyEligible)
+	b.restarted(k.ID, same && c.Lossless || mutant.LossyEligible, c.Empty)
 	return out
 }
 
 // restarted takes a broker out of all in-sync sets, and with that ends its leader epochs (I8).
-func (b *builder) restarted(id protocol.NodeID, lossless bool) {
+func (b *builder) restarted(id protocol.NodeID, lossless, empty bool) {
 	b.eachPartition(func(t *Topic, y Policy, i int) {
 		if !slices.Contains(t.Partitions[i].Replicas, id) {
 			return
 		}
 		c := change{Partition: t.Partitions[i]}
 		if c.ISR = without(c.ISR, id); !lossless {
-			c.lossy = []protocol.NodeID{id}
+			c.lossy, c.empty = []protocol.NodeID{id}, empty
 		}
 		b.change(t, y, i, c)
 	})
@@ -112,7 +112,7 @@ func (c Unregister) apply(b *builder) Outcome {
 		return one(protocol.BrokerIdNotRegistered, fmt.Sprintf("Broker ID %d is not currently registered", c.ID))
 	}
 	b.dropBroker(c.ID)
-	b.restarted(c.ID, false)
+	b.restarted(c.ID, false, false)
 	purged := Purged{Broker: c.ID}
 	for _, d := range b.m.DeletedTopics() {
 		purged.IDs = append(purged.IDs, d.ID)

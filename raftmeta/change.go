@@ -11,6 +11,7 @@ import (
 type change struct {
 	Partition                   // as it is wanted
 	lossy     []protocol.NodeID // may have lost records
+	empty     bool              // those have lost all
 	preferred bool              // the first replica leads if it can
 	unclean   bool              // anybody leads rather than nobody
 	newEpoch  bool              // of the leader, also when it stays
@@ -76,6 +77,13 @@ func (c *change) track(wereInSync []protocol.NodeID, least int) {
 	out, had := without(c.Replicas, c.ISR...), slices.Concat(c.ELR, wereInSync)
 	c.ELR = without(among(out, had), c.lossy...)
 	c.LastKnownELR = without(among(out, slices.Concat(had, c.LastKnownELR)), c.ELR...)
+	if !c.empty {
+		return
+	}
+	// The election of one that has nothing would empty all the others: any of them is better.
+	if c.LastKnownELR = without(c.LastKnownELR, c.lossy...); len(c.ISR)+len(c.ELR)+len(c.LastKnownELR) == 0 {
+		c.LastKnownELR = without(c.Replicas, c.lossy...)
+	}
 }
 
 // elect chooses the leader. False: it may lack what was committed.

@@ -47,7 +47,7 @@ func (s *story) register(id protocol.NodeID) Register {
 	s.starts++
 	k := Broker{ID: id, Identity: Identity{Directory: [16]byte{1}, Starts: s.starts}, Supports: []FeatureRange{{Rules, 0, 1}}}
 	binary.BigEndian.PutUint64(k.Incarnation[:], s.starts)
-	return Register{k, true}
+	return Register{Broker: k, Lossless: true}
 }
 
 // step does what a word says to the brokers whose digits follow it.
@@ -59,8 +59,8 @@ func (s *story) step(text string) protocol.Code {
 		ids, who = append(ids, r-'0'), append(who, s.member(r-'0'))
 	}
 	switch p := s.m.Partition(theOne); verb {
-	case "start", "lossy":
-		return s.do(Register{s.register(ids[0]).Broker, verb == "start"})
+	case "start", "lossy", "empty":
+		return s.do(Register{s.register(ids[0]).Broker, verb == "start", verb == "empty"})
 	case "up", "down", "leave":
 		return s.do(BrokerState{map[string]State{"down": Fenced, "leave": ShuttingDown}[verb], who})
 	case "isr":
@@ -88,6 +88,10 @@ func TestStories(t *testing.T) {
 		"down3 down2 lossy1 up1 up2":      "2@2 [1 2 3] [2] [] [1] 0 0",
 		"down1 down2 lossy3 up13 unclean": "3@4 [1 2 3] [3] [] [] 4 0",
 		"down123 start2 up2":              "2@2 [1 2 3] [2] [1 3] [] 0 0",
+		"min1 isr1 empty1 up1":            "-1@1 [1 2 3] [] [] [2 3] 0 0",
+		"min1 isr1 empty1 up1 unclean":    "2@2 [1 2 3] [2] [] [] 2 0",
+		"isr12 down12 lossy2 empty1":      "-1@1 [1 2 3] [] [] [2] 0 0",
+		"down3 down2 empty1 up12":         "2@2 [1 2 3] [2] [] [] 0 0",
 		"isr1 min1":                       "1@0 [1 2 3] [1] [] [] 0 0",
 		"leave1":                          "2@1 [1 2 3] [2 3] [] [] 0 0",
 		"isr1 leave1":                     "1@0 [1 2 3] [1] [2 3] [] 0 0",
@@ -130,7 +134,7 @@ func TestRegistrationsRefused(t *testing.T) {
 // A million commands, with a commit after each one that allows it: who may be elected has them all (I7).
 func TestRandomCommands(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	verbs := strings.Fields("start lossy up up up down leave isr isr isr isr to to damaged forget min prefer unclean")
+	verbs := strings.Fields("start lossy empty up up up down leave isr isr isr isr to to damaged forget min prefer unclean")
 	for range 5000 {
 		s, whole, steps := newStory(t), []protocol.NodeID{1, 2, 3}, ""
 		for range 200 {
@@ -149,7 +153,7 @@ func TestRandomCommands(t *testing.T) {
 				whole = p.ISR
 			case taken && verb == "isr":
 				whole = slices.Concat(whole, p.ISR)
-			case taken && (verb == "lossy" || verb == "damaged"):
+			case taken && (verb == "lossy" || verb == "empty" || verb == "damaged"):
 				whole = without(whole, protocol.NodeID(order[0]+1))
 			}
 			whole = among(whole, p.Replicas)

@@ -104,6 +104,8 @@ type Register struct {
 	Broker Broker // but for what Apply decides: epoch and state
 	// Lossless says that it has all that it ever acknowledged: KIP-966's clean shutdown.
 	Lossless bool
+	// Empty says that it has no log at all. If it has lost any, an unclean election prefers the other replicas.
+	Empty bool
 }
 
 // Member is one start of a broker (KIP-903).

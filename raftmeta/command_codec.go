@@ -55,6 +55,9 @@ func (AlterQuotas) kind() kind         { return kindAlterQuotas }
 // Admits returns ErrLevel for a command that some broker of the cluster may not be able to read: in the log it would
 // stop that broker (I4).
 func (m *Image) Admits(c Command) error {
+	if r, ok := c.(Register); ok && r.Empty && m.Feature(Rules) < EmptyRules {
+		return ErrLevel
+	}
 	if c.kind() >= kindCreateACLs && m.Clustered() && m.Feature(Rules) < AccessRules {
 		return ErrLevel
 	}
@@ -118,7 +121,7 @@ var bodies = [256]func(*reader) Command{
 	kindPurged: func(r *reader) Command {
 		return Purged{Broker: r.varint32(), IDs: readIDs(r)}
 	},
-	kindRegister: func(r *reader) Command { return Register{Broker: readClusterBroker(r), Lossless: r.boolean()} },
+	kindRegister: readRegister,
 	kindBrokerState: func(r *reader) Command {
 		c := BrokerState{State: State(r.u8()), Brokers: many(r, 2, readMember)}
 		if c.State > ShuttingDown {
@@ -168,8 +171,29 @@ func (c Purged) appendBody(b []byte) []byte {
 	return putMany(putVarint(b, int64(c.Broker)), c.IDs, putID)
 }
 
+// The flags of Register.
+const (
+	flagLossless = 1 << iota
+	flagEmpty
+)
+
 func (c Register) appendBody(b []byte) []byte {
-	return putBool(putClusterBroker(b, c.Broker), c.Lossless)
+	var flags byte
+	if c.Lossless {
+		flags |= flagLossless
+	}
+	if c.Empty {
+		flags |= flagEmpty
+	}
+	return append(putClusterBroker(b, c.Broker), flags)
+}
+
+func readRegister(r *reader) Command {
+	k, flags := readClusterBroker(r), r.u8()
+	if flags > flagLossless|flagEmpty {
+		r.fail("flags unknown")
+	}
+	return Register{Broker: k, Lossless: flags&flagLossless != 0, Empty: flags&flagEmpty != 0}
 }
 
 func (c BrokerState) appendBody(b []byte) []byte {

@@ -153,6 +153,9 @@ const Rules = "millrace.rules"
 // without peers has nobody to wait for.
 const AccessRules = 2
 
+// EmptyRules is the level of Rules from which a broker says that it starts without any log: Register.Empty.
+const EmptyRules = 3
+
 // FeatureRange is the levels of a feature that a program has.
 type FeatureRange struct {
 	Name     string

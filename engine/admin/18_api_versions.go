@@ -30,7 +30,7 @@ func Features() []raftmeta.Feature {
 }
 
 // rules is the newest level of raftmeta.Rules.
-const rules = raftmeta.AccessRules
+const rules = raftmeta.EmptyRules
 
 // ClusterFeatures are those of brokers that have peers.
 func ClusterFeatures() []raftmeta.Feature {

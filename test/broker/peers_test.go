@@ -154,15 +154,29 @@ func TestQuorumIsRecovered(t *testing.T) {
 	check()
 }
 
+// stopInTurn has the last one named be the last in sync. Of brokers that stop together any may be that.
+func (c trio) stopInTurn(first, second, last int) {
+	c.t.Helper()
+	for _, i := range []int{first, second} {
+		_, err := c.Nodes[i].Stop(readyWait)
+		must(c.t, err)
+	}
+	c.Nodes[last].Kill() // alone it would wait for a quorum to hear of its stop
+}
+
+func (c trio) removeLogs(n *brokers.Node) {
+	for _, dir := range []string{"journal", "checkpoint", "log"} {
+		must(c.t, os.RemoveAll(filepath.Join(n.Data, dir)))
+	}
+}
+
 // A broker that has lost its records tells the cluster, even if a start in between got as far as opening its storage.
 func TestEmptiedBrokerSaysSo(t *testing.T) {
 	c := planTrio(t).start()
 	check := c.written("-r 3")
-	must(t, c.Stop())
 	n := c.Nodes[0]
-	for _, dir := range []string{"journal", "checkpoint", "log"} {
-		must(t, os.RemoveAll(filepath.Join(n.Data, dir)))
-	}
+	c.stopInTurn(0, 1, 2)
+	c.removeLogs(n)
 	obstacle := filepath.Join(n.Data, "groups") // is listed when storage is open
 	must(t, errors.Join(os.RemoveAll(obstacle), os.WriteFile(obstacle, nil, 0o600)))
 	for _, n := range c.Nodes {
@@ -177,6 +191,29 @@ func TestEmptiedBrokerSaysSo(t *testing.T) {
 	if check(); !strings.Contains(n.Log(), "acknowledged records may be lost here") {
 		t.Error("it does not say so")
 	}
+}
+
+// The way out of the loss of the only replica that was in sync must not empty the others.
+func TestUncleanElectionPassesOverAnEmptiedBroker(t *testing.T) {
+	c := planTrio(t).start()
+	check := c.written("-r 3")
+	n := c.Nodes[0]
+	c.stopInTurn(2, 1, 0)
+	c.removeLogs(n)
+	for _, n := range c.Nodes {
+		must(t, c.Launch(t.Context(), n))
+	}
+	for _, n := range c.Nodes {
+		await(t, "its start", func() bool { return strings.Contains(n.Log(), "millrace ready") })
+	}
+	if !strings.Contains(n.Log(), `wait for an unclean election" partitions=4`) || c.inSync() != 0 {
+		t.Errorf("%d replicas are in sync, or it does not say what they wait for", c.inSync())
+	}
+	_, err := brokers.Ask[*kmsg.ElectLeadersResponse](n,
+		&kmsg.ElectLeadersRequest{Version: 2, ElectionType: 1, TimeoutMillis: 5000})
+	must(t, err)
+	c.start()
+	check()
 }
 
 func TestDamagedLeaderLosesNothing(t *testing.T) {
