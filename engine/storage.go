@@ -96,12 +96,12 @@ func (c *Core) storage() {
 	for _, j := range c.effects.Jobs {
 		id := j.ID
 		done := func(c *Core, v any) { c.shard.JobDone(id, v) }
-		switch {
-		case j.Short:
+		switch j.Does {
+		case segment.Short:
 			c.calls = append(c.calls, Call{Run: j.Run, Then: done})
-		case j.Opens:
+		case segment.Opens:
 			c.jobs = append(c.jobs, Job{Run: j.Run, Then: done, Lane: laneOpen})
-		case j.Inflates:
+		case segment.Inflates:
 			c.jobs = append(c.jobs, Job{Run: j.Run, Then: done, Lane: laneSearch})
 		default:
 			c.work(j.Run, done)

@@ -98,6 +98,10 @@ func (rd *reader) findFrom(f *finding) {
 // such a record, by its time index. False: it is over, or waits for that.
 func (rd *reader) findPlace(r *reading) bool {
 	f, l := r.find, r.log
+	if rd.draining { // who asked is gone, and the stop waits for every job
+		rd.answer(r, protocol.NotLeaderOrFollower)
+		return false
+	}
 	f.from = max(f.from, f.start())
 	if f.from >= min(f.end, l.marks.End) {
 		rd.answer(r, protocol.None)
@@ -152,7 +156,9 @@ func (rd *reader) looksInto(r *reading, h *batchAt) bool {
 	}
 	own := batch.View(rd.scanner.copy(make([]byte, 0, h.size), h.pos, end))
 	rd.freeReading(r)
-	rd.job(jobFind, f, func() any { return findInflated(own, ts, start) }).Inflates = own.Codec() != batch.None
+	if j := rd.job(jobFind, f, func() any { return findInflated(own, ts, start) }); own.Codec() != batch.None {
+		j.Does = Inflates
+	}
 	return true
 }
 

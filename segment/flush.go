@@ -217,9 +217,10 @@ func (s *Shard) prepare(g *seg, need int64, toRead bool) {
 	if f != nil {
 		s.files.pin(g)
 	}
-	s.job(jobPrepare, g, func() any {
-		return prepareFile(sh, fs, dir, id, base, f, create, alloc, need, wish)
-	}).Opens = toRead
+	j := s.job(jobPrepare, g, func() any { return prepareFile(sh, fs, dir, id, base, f, create, alloc, need, wish) })
+	if toRead {
+		j.Does = Opens
+	}
 }
 
 func (s *Shard) prepared(g *seg, p preparedFile) {

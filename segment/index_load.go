@@ -50,7 +50,9 @@ func (rd *reader) loadIndex(g *seg, p beside.Purpose) {
 	}
 	g.loading = true
 	owners, files, read := rd.owners, rd.fs, g.sideReader()
-	rd.job(jobIndex, g, func() any { return read.Load(owners, files, p) }).Opens = !read.Rebuilds()
+	if j := rd.job(jobIndex, g, func() any { return read.Load(owners, files, p) }); !read.Rebuilds() {
+		j.Does = Opens
+	}
 }
 
 func (rd *reader) indexLoaded(g *seg, res beside.Loaded) {

@@ -210,3 +210,18 @@ func TestUnreadableTimes(t *testing.T) {
 	}
 	h.stop()
 }
+
+// One request may name searches for minutes. A stop does not wait for them.
+func TestStopEndsSearches(t *testing.T) {
+	h := newHistory(t)
+	var last uint32
+	for i := range int64(10 * findsAtOnce) {
+		last = h.shard.FindTime(h.log, h.began+i)
+	}
+	h.shard.Drain()
+	var res Result
+	if n := h.fromDisk(func() { res = h.await(h.shard, last) }); n > 0 || res.Code != protocol.NotLeaderOrFollower {
+		t.Errorf("%+v after %d bytes", res, n)
+	}
+	h.stop()
+}

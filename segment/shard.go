@@ -69,7 +69,6 @@ type Shard struct {
 	waits          waiting       // and how it is told
 	missing        int           // times that a file was missing, since the last checkpoint
 	recovering     bool
-	draining       bool
 	drained        bool
 	partly         bool          // drained on a full disk: not all is in segments
 	drainBy        clock.Instant // on a full disk a clean stop ends then

@@ -137,18 +137,26 @@ func (io *IO) Size() int {
 // Job is blocking file work for a helper goroutine. What Run returns goes to
 // JobDone.
 type Job struct {
-	ID    uint32
-	Run   func() any
-	Short bool // it does not block: the core's own thread may do it, between two turns
-	Opens bool // a small file for a reader, of which there may be thousands: few had better run at a time
-
-	Inflates bool // a client's batch, which may take long: what writes must not wait for that
+	ID   uint32
+	Run  func() any
+	Does Does
 }
+
+// Does says what a job spends its time on, and so beside which others it had better run.
+type Does uint8
+
+// What jobs do.
+const (
+	Blocks   Does = iota
+	Short         // it does not block: the core's own thread may do it, between two turns
+	Opens         // a small file for a reader, of which there may be thousands: few had better run at a time
+	Inflates      // a client's batch, which may take long: what writes must not wait for that
+)
 
 // Result answers Read, FindTime and FindMaxTime.
 type Result struct {
 	ID     uint32
-	Code   protocol.Code // None, CORRUPT_MESSAGE, KAFKA_STORAGE_ERROR, OFFSET_OUT_OF_RANGE
+	Code   protocol.Code // None, CORRUPT_MESSAGE, KAFKA_STORAGE_ERROR, OFFSET_OUT_OF_RANGE, NOT_LEADER_OR_FOLLOWER
 	Offset int64         // Find*: −1 when there is none
 	Time   int64         // Find*: of that record, −1
 	Epoch  int32         // Find*: leader epoch of that record, −1

@@ -7,6 +7,8 @@ type work struct {
 	ops     spare.Slots[op]
 	jobs    spare.Slots[jobOf]
 	newJobs []Job // since the last turn
+
+	draining bool // a clean stop has begun: nothing long is taken up any more
 }
 
 // opKind says whose completion an IO is.
@@ -71,7 +73,7 @@ func (w *work) job(kind jobKind, arg any, run func() any) *Job {
 }
 
 // call queues work that does not block.
-func (w *work) call(kind jobKind, arg any, run func() any) { w.job(kind, arg, run).Short = true }
+func (w *work) call(kind jobKind, arg any, run func() any) { w.job(kind, arg, run).Does = Short }
 
 // takeJobs hands the new jobs over.
 func (w *work) takeJobs(out *Effects) {
