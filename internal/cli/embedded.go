@@ -105,7 +105,7 @@ func Spans(ctx context.Context, cl *kgo.Client, topic string, partition int, off
 	var spans []Span
 	for _, p := range parts {
 		at := place{topic, p.Partition}
-		if cmp.Or(start[at].code, end[at].code, byTime[at].code) != 0 {
+		if cmp.Or(end[at].code, byTime[at].code) != 0 {
 			p.Leader = -1
 		}
 		first, last := start[at].offset, end[at].offset

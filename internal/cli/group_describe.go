@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -164,7 +163,7 @@ func lagOf(at place, commits map[place]int64, start, end found, o owner) lagRow 
 		Topic: at.topic, Partition: at.partition, Start: start.offset, End: end.offset,
 		Member: o.member, Instance: o.instance, Client: o.client, Host: o.host,
 	}
-	if end.code = cmp.Or(end.code, start.code); end.code != 0 {
+	if end.code != 0 {
 		r.Error = codeName(end.code)
 	}
 	current, committed := commits[at]

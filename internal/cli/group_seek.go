@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"sort"
 	"strconv"
@@ -182,10 +183,8 @@ func (a *App) targets(
 	for topic, parts := range places {
 		for _, p := range parts {
 			pl := place{topic, p}
-			for _, f := range []found{start[pl], end[pl], at[pl]} {
-				if err := Refused(topic, f.code, nil); err != nil {
-					return nil, err
-				}
+			if err := Refused(topic, cmp.Or(end[pl].code, at[pl].code), nil); err != nil {
+				return nil, err
 			}
 			r := seekRow{Topic: topic, Partition: p, Status: ok}
 			prior, committed := commits[pl]

@@ -140,7 +140,7 @@ func (a *App) partitionRows(ctx context.Context, t *kmsg.MetadataResponseTopic) 
 			Partition: p.Partition, Leader: p.Leader, Epoch: p.LeaderEpoch, Replicas: p.Replicas, InSync: p.ISR,
 			Start: start[at].offset, High: end[at].offset,
 		}
-		if code := cmp.Or(end[at].code, start[at].code); code != 0 {
+		if code := end[at].code; code != 0 {
 			r.Error = codeName(code)
 		}
 		rows = append(rows, r)
@@ -166,10 +166,14 @@ const (
 	earliest int64 = -2
 )
 
-// extents are the starts and ends of places.
+// extents are the starts and ends of places. An end has the error of its start, too.
 func (a *App) extents(ctx context.Context, places map[string][]int32) (start, end map[place]found, err error) {
 	if start, err = a.offsets(ctx, places, earliest); err == nil {
 		end, err = a.offsets(ctx, places, latest)
+	}
+	for at, e := range end {
+		e.code = cmp.Or(e.code, start[at].code)
+		end[at] = e
 	}
 	return start, end, err
 }
