@@ -50,7 +50,10 @@ func (b *builder) restarted(id protocol.NodeID, lossless, empty bool) {
 		}
 		c := change{Partition: t.Partitions[i]}
 		if c.ISR = without(c.ISR, id); !lossless {
-			c.lossy, c.empty = []protocol.NodeID{id}, empty
+			c.lossy = []protocol.NodeID{id}
+			if empty {
+				c.Emptied = among(c.Replicas, slices.Concat(c.Emptied, c.lossy))
+			}
 		}
 		b.change(t, y, i, c)
 	})

@@ -11,7 +11,6 @@ import (
 type change struct {
 	Partition                   // as it is wanted
 	lossy     []protocol.NodeID // may have lost records
-	empty     bool              // those have lost all
 	preferred bool              // the first replica leads if it can
 	unclean   bool              // anybody leads rather than nobody
 	newEpoch  bool              // of the leader, also when it stays
@@ -28,6 +27,7 @@ func (b *builder) settle(old *Partition, y Policy, c change) (Partition, bool) {
 	clean := b.elect(&c, c.unclean || y.Unclean || len(c.Replicas) == 1)
 	c.track(nil, y.Min(&c.Partition))
 	p := c.Partition
+	p.Emptied = without(among(p.Emptied, p.Replicas), p.ISR...)
 	if p.Leader != old.Leader || c.newEpoch || !clean || len(without(old.Replicas, p.Replicas...)) > 0 {
 		p.LeaderEpoch++
 	}
@@ -36,7 +36,8 @@ func (b *builder) settle(old *Partition, y Policy, c change) (Partition, bool) {
 	}
 	same := !c.touch && p.LeaderEpoch == old.LeaderEpoch && slices.Equal(p.Replicas, old.Replicas) &&
 		slices.Equal(p.ISR, old.ISR) && slices.Equal(p.ELR, old.ELR) && slices.Equal(p.Adding, old.Adding) &&
-		slices.Equal(p.Removing, old.Removing) && slices.Equal(p.LastKnownELR, old.LastKnownELR)
+		slices.Equal(p.Removing, old.Removing) && slices.Equal(p.LastKnownELR, old.LastKnownELR) &&
+		slices.Equal(p.Emptied, old.Emptied)
 	if !same {
 		p.PartitionEpoch++
 	}
@@ -77,13 +78,6 @@ func (c *change) track(wereInSync []protocol.NodeID, least int) {
 	out, had := without(c.Replicas, c.ISR...), slices.Concat(c.ELR, wereInSync)
 	c.ELR = without(among(out, had), c.lossy...)
 	c.LastKnownELR = without(among(out, slices.Concat(had, c.LastKnownELR)), c.ELR...)
-	if !c.empty {
-		return
-	}
-	// The election of one that has nothing would empty all the others: any of them is better.
-	if c.LastKnownELR = without(c.LastKnownELR, c.lossy...); len(c.ISR)+len(c.ELR)+len(c.LastKnownELR) == 0 {
-		c.LastKnownELR = without(c.Replicas, c.lossy...)
-	}
 }
 
 // elect chooses the leader. False: it may lack what was committed.
@@ -97,12 +91,14 @@ func (b *builder) elect(c *change, unclean bool) (clean bool) {
 		}
 		return false
 	}
+	// The election of one that has nothing empties all the others: any of them is better.
+	holder := func(of []protocol.NodeID) bool { return first(without(of, c.Emptied...)) }
 	switch {
 	case c.preferred && first(among(c.ISR, c.Replicas[:1])):
 	case slices.Contains(c.ISR, c.Leader), first(c.ISR):
 	case len(c.ISR) == 0 && first(c.ELR):
 		c.ISR = []protocol.NodeID{c.Leader}
-	case unclean && (first(c.LastKnownELR) || first(c.Replicas)):
+	case unclean && (holder(c.LastKnownELR) || holder(c.Replicas) || first(c.Replicas)):
 		c.ISR, c.ELR, c.LastKnownELR = []protocol.NodeID{c.Leader}, nil, nil
 		return false
 	default:

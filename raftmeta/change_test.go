@@ -88,10 +88,6 @@ func TestStories(t *testing.T) {
 		"down3 down2 lossy1 up1 up2":      "2@2 [1 2 3] [2] [] [1] 0 0",
 		"down1 down2 lossy3 up13 unclean": "3@4 [1 2 3] [3] [] [] 4 0",
 		"down123 start2 up2":              "2@2 [1 2 3] [2] [1 3] [] 0 0",
-		"min1 isr1 empty1 up1":            "-1@1 [1 2 3] [] [] [2 3] 0 0",
-		"min1 isr1 empty1 up1 unclean":    "2@2 [1 2 3] [2] [] [] 2 0",
-		"isr12 down12 lossy2 empty1":      "-1@1 [1 2 3] [] [] [2] 0 0",
-		"down3 down2 empty1 up12":         "2@2 [1 2 3] [2] [] [] 0 0",
 		"isr1 min1":                       "1@0 [1 2 3] [1] [] [] 0 0",
 		"leave1":                          "2@1 [1 2 3] [2 3] [] [] 0 0",
 		"isr1 leave1":                     "1@0 [1 2 3] [1] [2 3] [] 0 0",
@@ -110,6 +106,30 @@ func TestStories(t *testing.T) {
 		got := fmt.Sprintf("%d@%d %v %v %v %v %d %d", p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, p.ELR, p.LastKnownELR, p.Unclean, code)
 		if got != want {
 			t.Errorf("%s: %s, want %s", steps, got, want)
+		}
+	}
+}
+
+func TestEmptiedReplicasAreElectedLast(t *testing.T) {
+	for steps, want := range map[string]string{ // leader, emptied
+		"min1 isr1 empty1 up1":                        "-1 [1]",
+		"min1 isr1 empty1 up1 unclean":                "2 [1]",
+		"min1 isr1 empty2 empty1 up12 unclean":        "3 [1 2]",
+		"min1 isr1 empty1 start1 up1 unclean":         "2 [1]",
+		"min1 isr1 empty1 up1 down23 unclean":         "1 []",
+		"down3 down2 empty1 up13 unclean":             "3 [1]",
+		"down3 down2 empty1 up12":                     "2 [1]",
+		"down12 lossy2 empty1 lossy3 up1 up2 unclean": "2 [1]",
+		"empty1 up1 isr123":                           "2 []",
+		"empty1 to23":                                 "2 []",
+	} {
+		s := newStory(t)
+		for _, step := range strings.Fields(steps) {
+			s.step(step)
+			s.m = restored(t, s.m)
+		}
+		if p := s.m.Partition(theOne); fmt.Sprint(p.Leader, p.Emptied) != want {
+			t.Errorf("%s: %+v, want %s", steps, p, want)
 		}
 	}
 }

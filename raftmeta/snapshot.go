@@ -3,6 +3,7 @@ package raftmeta
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"slices"
 
 	"millrace/protocol"
 	"millrace/raftmeta/acl"
@@ -15,7 +16,7 @@ import (
 // Everything in the body is sorted, so equal images have equal bytes.
 const (
 	snapshotMagic   = "MRIM"
-	snapshotVersion = 3 // 2 lacks ACLs, credentials and quotas; 1 also what only a cluster has
+	snapshotVersion = 4 // 3 lacks emptied replicas; 2 also ACLs, credentials and quotas; 1 also what only a cluster has
 	// minPartition is the least a partition takes in a snapshot.
 	minPartition = 7
 )
@@ -34,11 +35,18 @@ var layouts = [snapshotVersion + 1]layout{
 	1: {putBroker, readBroker, putPartition, readPartition},
 	2: {putClusterBroker, readClusterBroker, putClusterPartition, readClusterPartition},
 	3: {putClusterBroker, readClusterBroker, putClusterPartition, readClusterPartition},
+	4: {putClusterBroker, readClusterBroker, putEmptiedPartition, readEmptiedPartition},
 }
 
 // version is the oldest that holds m, so that older programs read what has nothing new.
 func (m *Image) version() byte {
+	emptied := false
+	m.ids.each(func(_ protocol.TopicID, t *Topic) {
+		emptied = emptied || slices.ContainsFunc(t.Partitions, func(p Partition) bool { return len(p.Emptied) > 0 })
+	})
 	switch {
+	case emptied:
+		return 4
 	case m.acls.Len()+m.credentials.Len()+m.quotas.Len() > 0 || m.credentials.bootstrapped:
 		return 3
 	case m.Clustered():
@@ -49,7 +57,8 @@ func (m *Image) version() byte {
 
 // EncodeImage makes the bytes of a snapshot.
 func EncodeImage(m *Image) []byte {
-	b, l := append([]byte(snapshotMagic), m.version()), layouts[m.version()]
+	version := m.version()
+	b, l := append([]byte(snapshotMagic), version), layouts[version]
 	b = putUvarint(b, m.index)
 	b = putStr(b, m.clusterID)
 	b = putVarint(b, m.nextPID)
@@ -65,7 +74,7 @@ func EncodeImage(m *Image) []byte {
 	b = putMany(b, res, func(b []byte, r Resource) []byte {
 		return putConfigs(putResource(b, r), m.Configs(r))
 	})
-	if m.version() >= 3 {
+	if version >= 3 {
 		b = m.appendAccess(b)
 	}
 	return seal(b)
@@ -197,6 +206,16 @@ func putClusterPartition(b []byte, p Partition) []byte {
 func readClusterPartition(r *reader) Partition {
 	p := readPartition(r)
 	p.Adding, p.Removing, p.Unclean = r.nodes(), r.nodes(), r.varint32()
+	return p
+}
+
+func putEmptiedPartition(b []byte, p Partition) []byte {
+	return putNodes(putClusterPartition(b, p), p.Emptied)
+}
+
+func readEmptiedPartition(r *reader) Partition {
+	p := readClusterPartition(r)
+	p.Emptied = r.nodes()
 	return p
 }
 

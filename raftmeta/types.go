@@ -15,6 +15,7 @@ type Partition struct {
 	ISR            []protocol.NodeID
 	ELR            []protocol.NodeID // eligible leader replicas (KIP-966)
 	LastKnownELR   []protocol.NodeID // were eligible, and may have lost records since
+	Emptied        []protocol.NodeID // have lost all records, and not been in sync since
 	// Adding and Removing are among Replicas while a reassignment is under way (KIP-455).
 	Adding, Removing []protocol.NodeID
 	// Unclean is the leader epoch of the last election that may have lost committed records; 0: there was none.

@@ -334,7 +334,8 @@ func TestLeaderWithFullDiskResigns(t *testing.T) {
 	first := r.leader()
 	r.kill((first + 1) % 3) // it is as far as the other, and no successor
 	full[first].Store(true)
-	r.agree(topicNamed(1))
+	tries := 0 // one that fails may be agreed all the same
+	r.until("agreement", func() bool { tries++; return proposed(r.nodes[r.leader()].Load(), topicNamed(tries)) })
 }
 
 // A lead that is offered to a member that is away stays, and commands are taken again.

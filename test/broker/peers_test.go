@@ -160,6 +160,10 @@ func (c trio) stopInTurn(first, second, last int) {
 	for _, i := range []int{first, second} {
 		_, err := c.Nodes[i].Stop(readyWait)
 		must(c.t, err)
+		await(c.t, "its leaving", func() bool {
+			m, err := c.Nodes[last].Metadata()
+			return err == nil && !slices.Contains(m.Topics[0].Partitions[0].ISR, c.Nodes[i].ID)
+		})
 	}
 	c.Nodes[last].Kill() // alone it would wait for a quorum to hear of its stop
 }
@@ -209,10 +213,11 @@ func TestUncleanElectionPassesOverAnEmptiedBroker(t *testing.T) {
 	if !strings.Contains(n.Log(), `wait for an unclean election" partitions=4`) || c.inSync() != 0 {
 		t.Errorf("%d replicas are in sync, or it does not say what they wait for", c.inSync())
 	}
-	_, err := brokers.Ask[*kmsg.ElectLeadersResponse](n,
-		&kmsg.ElectLeadersRequest{Version: 2, ElectionType: 1, TimeoutMillis: 5000})
-	must(t, err)
-	c.start()
+	await(t, "the election", func() bool {
+		_, err := brokers.Ask[*kmsg.ElectLeadersResponse](n,
+			&kmsg.ElectLeadersRequest{Version: 2, ElectionType: 1, TimeoutMillis: 5000})
+		return err == nil && c.inSync() == 12
+	})
 	check()
 }
 
