@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -126,13 +127,14 @@ func disk(at string) []Check {
 			Name: "disk", Verdict: Fail, Found: fmt.Sprintf("%s: %v", name, err), Advice: "choose another with --data",
 		}}
 	}
-	defer unix.Unlink(name)
+	_ = unix.Unlink(name) // at once, so that no end of the program leaves it
 	defer unix.Close(fd)
 	mem, err := unix.Mmap(-1, 0, piece, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {
 		return []Check{direct, {Name: "disk", Verdict: Warn, Found: err.Error(), Advice: "not measured: no memory"}}
 	}
 	defer func() { _ = unix.Munmap(mem) }()
+	_, _ = rand.Read(mem) // zeros take no time on a filesystem that compresses
 	speed, err := throughput(fd, mem)
 	if err != nil {
 		return []Check{direct, failedWrite(err)}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"strings"
 
 	"millrace/internal/cli"
 
@@ -38,7 +39,7 @@ type host struct {
 
 // Command is `millrace doctor`.
 func Command() *cobra.Command {
-	var dir string
+	var dirs string
 	var asJSON, noDisk bool
 	cmd := &cobra.Command{
 		Use:   "doctor",
@@ -47,12 +48,14 @@ func Command() *cobra.Command {
 			"The disk is measured with a scratch file in the data directory, which is removed. Exit code 1 on FAIL.",
 	}
 	f := cmd.Flags()
-	f.StringVar(&dir, "data", "data", "data directory")
+	f.StringVar(&dirs, "data", "data", "data directory, or several with commas between them")
 	f.BoolVar(&asJSON, "json", false, "print JSON")
 	f.BoolVar(&noDisk, "no-disk", false, "do not measure the disk")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		checks := thisHost().checks()
-		checks = append(checks, directory(dir, !noDisk)...)
+		for dir := range strings.SplitSeq(dirs, ",") {
+			checks = append(checks, directory(strings.TrimSpace(dir), !noDisk)...)
+		}
 		if err := show(cmd.OutOrStdout(), checks, asJSON); err != nil {
 			return err
 		}
