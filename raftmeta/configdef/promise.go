@@ -2,6 +2,7 @@ package configdef
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -162,10 +163,32 @@ func aloneIn(values map[string]string, name string) bool {
 	}
 	roles := values["process.roles"]
 	separate := roles != "" && !strings.Contains(roles, "controller")
-	if isVoter && id == nodeOf(values) || !isVoter && !separate {
+	if isVoter && id == nodeOf(values) || !isVoter && !separate && mayBeOwn(values, at) {
 		return true
 	}
 	return separate && local(at)
+}
+
+// mayBeOwn says that HOST:PORT is that of this node's controller, or that its listeners do not tell.
+func mayBeOwn(values map[string]string, at string) bool {
+	var hosts []string
+	controllers := splitList(strings.ToUpper(values["controller.listener.names"]))
+	for _, entry := range splitList(values["listeners"] + "," + values["advertised.listeners"]) {
+		name, address, _ := strings.Cut(entry, "://")
+		host := hostOf(address)
+		ip, _ := netip.ParseAddr(host)
+		if slices.Contains(controllers, strings.ToUpper(name)) && host != "" && !ip.IsUnspecified() {
+			hosts = append(hosts, host)
+		}
+	}
+	return len(hosts) == 0 || local(at) || slices.Contains(hosts, hostOf(at))
+}
+
+func hostOf(at string) string {
+	if i := strings.LastIndexByte(at, ':'); i >= 0 {
+		return strings.Trim(at[:i], "[]")
+	}
+	return at
 }
 
 func nodeOf(values map[string]string) string {
@@ -179,10 +202,7 @@ func nodeOf(values map[string]string) string {
 
 // local says whether HOST:PORT is on this machine by its very text.
 func local(at string) bool {
-	host := at
-	if i := strings.LastIndexByte(at, ':'); i >= 0 {
-		host = strings.Trim(at[:i], "[]")
-	}
+	host := hostOf(at)
 	ip, err := netip.ParseAddr(host)
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }

@@ -63,6 +63,7 @@ func TestPromises(t *testing.T) {
 		"controller.quorum.voters=2@a:1", "controller.quorum.bootstrap.servers=a:1,b:1",
 		"controller.quorum.voters=9@a:1\nnode.id=2\nprocess.roles=broker",
 		"controller.quorum.bootstrap.servers=a:1\nprocess.roles=broker",
+		"controller.quorum.bootstrap.servers=a:1\ncontroller.listener.names=C\nadvertised.listeners=C://b:1",
 	} {
 		name, _, _ := strings.Cut(lines, "=")
 		if got := promisedBy(t, lines); got != name {
@@ -82,6 +83,8 @@ func TestPromises(t *testing.T) {
 		"controller.quorum.voters=7@kafka:9093\nnode.id=7",
 		"controller.quorum.voters=7@kafka:9093\nbroker.id=7",
 		"controller.quorum.bootstrap.servers=kafka:9093\nprocess.roles=broker,controller",
+		"controller.quorum.bootstrap.servers=a:1\ncontroller.listener.names=C\nlisteners=C://a:1",
+		"controller.quorum.bootstrap.servers=a:1\ncontroller.listener.names=C\nlisteners=P://b:2,C://0.0.0.0:1",
 		"listener.name.controller.ssl.client.auth=required\ncontroller.listener.names=CONTROLLER",
 		"max.connection.creation.rate=5", "password.encoder.iterations=4096",
 	} {
