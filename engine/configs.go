@@ -78,8 +78,12 @@ func running(cfg *Config) map[string]string {
 	}
 	for _, l := range cfg.Listeners {
 		bind = append(bind, l.Name+"://"+l.Bind)
-		if l.Host != "" {
-			advertised = append(advertised, l.Name+"://"+net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
+		_, port, _ := net.SplitHostPort(l.Bind)
+		if l.Port != 0 {
+			port = strconv.Itoa(int(l.Port))
+		}
+		if l.Host != "" || l.Port != 0 {
+			advertised = append(advertised, l.Name+"://"+net.JoinHostPort(l.Host, port))
 		}
 	}
 	runs["log.dirs"], runs["log.dir"] = strings.Join(dirs, ","), strings.Join(dirs, ",")

@@ -168,7 +168,7 @@ func nameAll(entries []endpoint) []endpoint {
 }
 
 // advertised are the addresses to tell clients, by listener name. Bare entries belong
-// to the listeners in order. Who has none tells the address the client came to.
+// to the listeners in order. Who has none, or one without a host, tells the address the client came to.
 func (s settings) advertised(kept []endpoint, controllers map[string]bool) (map[string]endpoint, error) {
 	out := make(map[string]endpoint)
 	text := s.text(setAdvertise, "")
@@ -195,7 +195,7 @@ func (s settings) advertised(kept []endpoint, controllers map[string]bool) (map[
 		switch ip, err := netip.ParseAddr(e.host); {
 		case !known[e.name]:
 			return nil, s.refuse(setAdvertise, "%s: no listener of that name in %s", e, setListeners)
-		case e.host == "" || err == nil && ip.IsUnspecified():
+		case err == nil && ip.IsUnspecified():
 			return nil, s.refuse(setAdvertise, "%s: clients cannot connect to that; leave it out, and they are told "+
 				"the address they came to", e)
 		case e.port == 0:
@@ -220,13 +220,16 @@ func (s settings) protocols() (map[string]string, error) {
 		if !found {
 			return nil, s.refuse(setProtocols, "%q: want NAME:PROTOCOL", entry)
 		}
-		out[strings.ToUpper(strings.TrimSpace(name))] = strings.ToUpper(strings.TrimSpace(protocol))
+		if name = strings.ToUpper(strings.TrimSpace(name)); out[name] != "" {
+			return nil, s.refuse(setProtocols, "%s comes twice", name)
+		}
+		out[name] = strings.ToUpper(strings.TrimSpace(protocol))
 	}
 	return out, nil
 }
 
 // protocol is a listener's security protocol. A name that is itself one means it; any other
-// name is plaintext unless the map says otherwise.
+// name is plaintext while there is no map. One that a map lacks is refused, as by Kafka: it may be misspelt there.
 func (s settings) protocol(name string, protocols map[string]string) (string, error) {
 	protocol, mapped := protocols[name]
 	if !mapped {
@@ -236,10 +239,28 @@ func (s settings) protocol(name string, protocols map[string]string) (string, er
 	case plaintext, "SSL", "SASL_SSL", "SASL_PLAINTEXT":
 		return protocol, nil
 	}
-	if mapped {
+	switch {
+	case mapped:
 		return "", s.refuse(setProtocols, "%s is no security protocol", protocol)
+	case len(protocols) > 0 && !strings.HasPrefix(name, plaintext):
+		return "", s.refuse(setProtocols, "the listener %s has no security protocol here", name)
 	}
 	return plaintext, nil
+}
+
+// ofNoListener are the settings whose prefix is that of no listener. As in Kafka it is in lower case.
+func (s settings) ofNoListener(listeners []engine.Listener) (idle []string) {
+	known := map[string]bool{"peer": true, "admin": true}
+	for _, l := range listeners {
+		known[strings.ToLower(l.Name)] = true
+	}
+	for _, name := range s.names() {
+		rest, has := strings.CutPrefix(name, "listener.name.")
+		if of, _, _ := strings.Cut(rest, "."); has && !known[of] {
+			idle = append(idle, name)
+		}
+	}
+	return idle
 }
 
 // loopback says whether a host to bind can be reached from this machine only. A name

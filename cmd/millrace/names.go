@@ -21,7 +21,7 @@ type remarks struct {
 
 // warn says once what was taken without effect, and of each promise that it is not kept.
 func (o *options) warn(log *slog.Logger, said remarks) {
-	if idle := append(said.idle, o.idle...); len(idle) > 0 {
+	if idle := slices.Compact(slices.Sorted(slices.Values(append(said.idle, o.idle...)))); len(idle) > 0 {
 		log.Warn("accepted without effect here", "settings", strings.Join(idle, " "))
 	}
 	if len(said.aside) > 0 {
@@ -74,6 +74,9 @@ func readProperties(name string) (map[string]string, error) {
 // provided is a value that Kafka would ask a class for: ${provider:path:key}.
 var provided = regexp.MustCompile(`\$\{[^}:]+:[^}]*\}`)
 
+// nameLike is what a line of base64 is not.
+var nameLike = regexp.MustCompile(`\.|^[a-z_-]+$|^[A-Z_-]+$`)
+
 // checkNames refuses names that neither Kafka nor this program knows and values that
 // Kafka refuses, all of them at once. idle are names that are known and change nothing.
 func (s settings) checkNames() (idle []string, err error) {
@@ -92,6 +95,9 @@ func (s settings) checkNames() (idle []string, err error) {
 			idle = append(idle, i.Name)
 		}
 		switch {
+		case errors.Is(err, configdef.ErrUnknownName) && !nameLike.MatchString(name):
+			faults = append(faults, fmt.Sprintf("a line (%s) is no setting, and not shown: it may be part of a "+
+				"secret. A value that goes on in the next line needs a backslash", s[name].origin))
 		case errors.Is(err, configdef.ErrUnknownName):
 			why := strings.TrimPrefix(err.Error(), "configdef: "+name+": ")
 			faults = append(faults, fmt.Sprintf("%s (%s): %s", name, s[name].origin, why))
@@ -101,7 +107,7 @@ func (s settings) checkNames() (idle []string, err error) {
 		}
 	}
 	if len(faults) > 0 {
-		return nil, cli.Usage("%s", strings.Join(faults, "\n"))
+		return nil, cli.Usage("%s", strings.Join(slices.Compact(faults), "\n"))
 	}
 	return idle, nil
 }

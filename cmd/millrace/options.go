@@ -283,7 +283,9 @@ func (s settings) listen(o *options, insecure bool) error {
 		return err
 	}
 	o.engine.Listeners, o.idle, o.open = p.listeners, p.left, p.open
-	if err := s.authorizer(o, plain); err != nil {
+	o.idle = append(o.idle, s.ofNoListener(p.listeners)...)
+	// The variable of the image counts only where a listener needs it: it may be left over from before TLS and SASL.
+	if err := s.authorizer(o, insecure || len(p.open) > 0); err != nil {
 		return err
 	}
 	if o.admin == "" || o.admin == "none" {

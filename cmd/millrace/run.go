@@ -35,6 +35,7 @@ type runner struct {
 // goes away leaves a broker as clean as any other end; who starts it by nohup wants it to stay.
 // With TLS it reloads the certificates instead.
 func wishes() chan os.Signal {
+	signal.Ignore(syscall.SIGPIPE) // whoever reads the log may go, and at Ctrl-C goes first
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	if !signal.Ignored(syscall.SIGHUP) {
@@ -171,10 +172,15 @@ func (r *runner) stop(b *engine.Broker, sig os.Signal, signals <-chan os.Signal)
 	go func() { done <- b.Stop(ctx) }()
 	second := make(chan os.Signal, 1)
 	go func() { second <- meantAgain(time.Now(), signals) }()
+	unfinished := func(err error) error {
+		return cli.Failed("stop: %w\nWhat was acknowledged is in the journal; the next start recovers it", err)
+	}
 	select {
+	case <-ctx.Done(): // a disk that hangs keeps Stop from returning
+		return unfinished(ctx.Err())
 	case err := <-done:
 		if err != nil {
-			return cli.Failed("stop: %w\nWhat was acknowledged is in the journal; the next start recovers it", err)
+			return unfinished(err)
 		}
 		r.log.Info("stopped", "uptime", time.Since(r.began).Round(time.Millisecond).String())
 		return nil

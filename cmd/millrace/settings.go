@@ -205,6 +205,9 @@ func assignments(args []string) (map[string]string, error) {
 		name, value, found := strings.Cut(a, "=")
 		name = strings.TrimSpace(name)
 		if !found || name == "" {
+			if end := strings.IndexAny(a, ": "); end >= 0 { // a secret may follow
+				a = a[:end+1] + "…"
+			}
 			return nil, cli.Usage("--set %q: want name=value", a)
 		}
 		out[name] = value

@@ -126,6 +126,7 @@ func TestListeners(t *testing.T) {
 		{"listeners=127.0.0.1:1,127.0.0.1:2", "PLAINTEXT 127.0.0.1:1 :0 PLAINTEXT_2 127.0.0.1:2 :0"},
 		{"listeners=127.0.0.1:0,127.0.0.1:0", "PLAINTEXT 127.0.0.1:0 :0 PLAINTEXT_2 127.0.0.1:0 :0"},
 		{"listeners=in://127.0.0.1:1 advertised.listeners=IN://h:2", "IN 127.0.0.1:1 h:2"},
+		{"listeners=127.0.0.1:1 advertised.listeners=PLAINTEXT://:2", "PLAINTEXT 127.0.0.1:1 :2"},
 		{"listeners=127.0.0.1:1 advertised.listeners=h:2", "PLAINTEXT 127.0.0.1:1 h:2"},
 		{
 			"allow.insecure=true listeners=IN://:1,OUT://0.0.0.0:2 advertised.listeners=OUT://localhost:9 " +
@@ -156,6 +157,25 @@ func TestListeners(t *testing.T) {
 	}
 }
 
+func TestSettingsOfNoListenerAreIdle(t *testing.T) {
+	const reauth = ".connections.max.reauth.ms"
+	o, err := given("listeners=IN://127.0.0.1:1", "listener.name.in"+reauth+"=0", "listener.name.IN"+reauth+"=0").options()
+	if err != nil || !reflect.DeepEqual(o.idle, []string{"listener.name.IN" + reauth}) {
+		t.Errorf("%+v, %v", o, err)
+	}
+}
+
+func TestMistakesShowNoSecret(t *testing.T) {
+	const line = "MIIEvQIBADANBgkqhkiG9w0BAQEFAASC"
+	_, ofFile := given(line, line+"x", "durabilty=write").checkNames()
+	_, ofFlag := assignments([]string{"ssl.key.password:" + line})
+	wantUsage(t, ofFile, "backslash", "durabilty")
+	wantUsage(t, ofFlag, "ssl.key.password")
+	if said := errors.Join(ofFile, ofFlag).Error(); strings.Contains(said, line) {
+		t.Error(said)
+	}
+}
+
 func itoa(n int32) string { return endpoint{port: n}.String()[1:] }
 
 func TestRefusedListeners(t *testing.T) {
@@ -175,11 +195,12 @@ func TestRefusedListeners(t *testing.T) {
 		{"listeners=SSL://127.0.0.1:1", "has no certificate"},
 		{"listeners=A://127.0.0.1:1 listener.security.protocol.map=A:SSL", "listener A speaks TLS"},
 		{"listeners=A://127.0.0.1:1 listener.security.protocol.map=A:PLAIN", "no security protocol"},
+		{"listeners=EXT://127.0.0.1:1 listener.security.protocol.map=EXTERNAL:SSL", "EXT has no security protocol"},
+		{"listener.security.protocol.map=A:SSL,a:PLAINTEXT", "A comes twice"},
 		{"listener.security.protocol.map=A", "want NAME:PROTOCOL"},
 		{"listeners=C://127.0.0.1:1 controller.listener.names=C", "no listener is left"},
 		{"advertised.listeners=OUT://h:1", "no listener of that name"},
 		{"advertised.listeners=0.0.0.0:1", "clients cannot connect"},
-		{"advertised.listeners=:1", "clients cannot connect"},
 		{"advertised.listeners=h:0", "port 0"},
 		{"advertised.listeners=PLAINTEXT://a:1,PLAINTEXT://b:1", "one advertised address"},
 		{"advertised.listeners=a:1,b:1", "no listener of that name"},

@@ -45,6 +45,17 @@ func TestTLSSettings(t *testing.T) {
 	}
 }
 
+func TestLeaveForPlaintextKeepsACLsWhereNoneNeedsIt(t *testing.T) {
+	key := "ssl.keystore.location=" + pki.Write(t.TempDir(), "key", pki.NewCA("ca").Issue("a").PEM())
+	for more, on := range map[string]bool{"": true, ",PLAINTEXT://127.0.0.1:2": true, ",PLAINTEXT://:2": false} {
+		o, err := given(setPlaintext+"=yes", key, "sasl.enabled.mechanisms=SCRAM-SHA-256",
+			"listeners=SASL_SSL://:1"+more).options()
+		if err != nil || o.engine.Authorizer.On != on {
+			t.Errorf("with %q they are not on=%v: %v", more, on, err)
+		}
+	}
+}
+
 func TestListenerTrustsOnlyItsOwn(t *testing.T) {
 	s := settings{"ssl.truststore.location": {value: "all"}, "listener.name.a.ssl.truststore.certificates": {value: "own"}}
 	if got := s.store("A", "ssl.truststore", "certificates"); got.Files != nil || got.PEM != "own" {
