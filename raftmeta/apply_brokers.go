@@ -38,23 +38,30 @@ func (c Register) apply(b *builder) Outcome {
 		return out
 	}
 	b.putBroker(k)
-	b.restarted(k.ID, same && c.Lossless || mutant.LossyEligible, c.Empty)
+	b.restarted(k.ID, func(w *change) {
+		if same && c.Lossless || mutant.LossyEligible {
+			return
+		}
+		switch w.lossy = []protocol.NodeID{k.ID}; {
+		case c.Empty:
+			w.Emptied = among(w.Replicas, slices.Concat(w.Emptied, w.lossy))
+		case !same: // as when a start found the disk unmounted, and this one has it again
+			w.Emptied = without(w.Emptied, k.ID)
+		}
+	})
 	return out
 }
 
-// restarted takes a broker out of all in-sync sets, and with that ends its leader epochs (I8).
-func (b *builder) restarted(id protocol.NodeID, lossless, empty bool) {
+// restarted takes a broker out of all in-sync sets, and with that ends its leader epochs (I8). loss adds what it
+// may lack.
+func (b *builder) restarted(id protocol.NodeID, loss func(*change)) {
 	b.eachPartition(func(t *Topic, y Policy, i int) {
 		if !slices.Contains(t.Partitions[i].Replicas, id) {
 			return
 		}
 		c := change{Partition: t.Partitions[i]}
-		if c.ISR = without(c.ISR, id); !lossless {
-			c.lossy = []protocol.NodeID{id}
-			if empty {
-				c.Emptied = among(c.Replicas, slices.Concat(c.Emptied, c.lossy))
-			}
-		}
+		c.ISR = without(c.ISR, id)
+		loss(&c)
 		b.change(t, y, i, c)
 	})
 }
@@ -115,7 +122,7 @@ func (c Unregister) apply(b *builder) Outcome {
 		return one(protocol.BrokerIdNotRegistered, fmt.Sprintf("Broker ID %d is not currently registered", c.ID))
 	}
 	b.dropBroker(c.ID)
-	b.restarted(c.ID, false, false)
+	b.restarted(c.ID, func(w *change) { w.lossy = []protocol.NodeID{c.ID} })
 	purged := Purged{Broker: c.ID}
 	for _, d := range b.m.DeletedTopics() {
 		purged.IDs = append(purged.IDs, d.ID)

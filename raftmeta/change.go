@@ -93,12 +93,16 @@ func (b *builder) elect(c *change, unclean bool) (clean bool) {
 	}
 	// The election of one that has nothing empties all the others: any of them is better.
 	holder := func(of []protocol.NodeID) bool { return first(without(of, c.Emptied...)) }
+	old := c.Replicas
+	if b.m.Feature(Rules) >= EmptyRules {
+		old = without(old, c.Adding...)
+	}
 	switch {
 	case c.preferred && first(among(c.ISR, c.Replicas[:1])):
 	case slices.Contains(c.ISR, c.Leader), first(c.ISR):
 	case len(c.ISR) == 0 && first(c.ELR):
 		c.ISR = []protocol.NodeID{c.Leader}
-	case unclean && (holder(c.LastKnownELR) || holder(c.Replicas) || first(c.Replicas)):
+	case unclean && (holder(c.LastKnownELR) || holder(old) || holder(c.Replicas) || first(c.Replicas)):
 		c.ISR, c.ELR, c.LastKnownELR = []protocol.NodeID{c.Leader}, nil, nil
 		return false
 	default:

@@ -22,7 +22,7 @@ var theOne = protocol.TopicPartition{Topic: protocol.TopicID{1}}
 
 func newStory(t *testing.T) *story {
 	s := &story{t: t, m: Empty()}
-	s.do(SetFeatures{[]Feature{{Rules, 1}}})
+	s.do(SetFeatures{[]Feature{{Rules, EmptyRules}}})
 	for _, step := range strings.Fields("start1 start2 start3 start4 up1 up2 up3 up4") {
 		s.step(step)
 	}
@@ -45,7 +45,7 @@ func (s *story) member(id protocol.NodeID) Member {
 
 func (s *story) register(id protocol.NodeID) Register {
 	s.starts++
-	k := Broker{ID: id, Identity: Identity{Directory: [16]byte{1}, Starts: s.starts}, Supports: []FeatureRange{{Rules, 0, 1}}}
+	k := Broker{ID: id, Identity: Identity{Directory: [16]byte{1}, Starts: s.starts}, Supports: []FeatureRange{{Rules, 0, EmptyRules}}}
 	binary.BigEndian.PutUint64(k.Incarnation[:], s.starts)
 	return Register{Broker: k, Lossless: true}
 }
@@ -61,6 +61,10 @@ func (s *story) step(text string) protocol.Code {
 	switch p := s.m.Partition(theOne); verb {
 	case "start", "lossy", "empty":
 		return s.do(Register{s.register(ids[0]).Broker, verb == "start", verb == "empty"})
+	case "other": // a directory with records
+		c := s.register(ids[0])
+		c.Broker.Directory[1]++
+		return s.do(c)
 	case "up", "down", "leave":
 		return s.do(BrokerState{map[string]State{"down": Fenced, "leave": ShuttingDown}[verb], who})
 	case "isr":
@@ -120,6 +124,9 @@ func TestEmptiedReplicasAreElectedLast(t *testing.T) {
 		"down3 down2 empty1 up13 unclean":             "3 [1]",
 		"down3 down2 empty1 up12":                     "2 [1]",
 		"down12 lossy2 empty1 lossy3 up1 up2 unclean": "2 [1]",
+		"min1 isr1 empty1 other1 up1 unclean":         "1 []",
+		"min1 isr1 down1 to423 unclean":               "2 []",
+		"min1 isr1 down123 to423 unclean":             "4 []",
 		"empty1 up1 isr123":                           "2 []",
 		"empty1 to23":                                 "2 []",
 	} {
@@ -146,7 +153,7 @@ func TestRegistrationsRefused(t *testing.T) {
 			t.Errorf("not refused with %v", code)
 		}
 	}
-	if code := newStory(t).do(SetFeatures{[]Feature{{Rules, 2}}}); code != protocol.InvalidUpdateVersion {
+	if code := newStory(t).do(SetFeatures{[]Feature{{Rules, EmptyRules + 1}}}); code != protocol.InvalidUpdateVersion {
 		t.Errorf("a level that no broker has: %v", code)
 	}
 }

@@ -104,7 +104,7 @@ type Register struct {
 	Broker Broker // but for what Apply decides: epoch and state
 	// Lossless says that it has all that it ever acknowledged: KIP-966's clean shutdown.
 	Lossless bool
-	// Empty says that it has no log at all. If it has lost any, an unclean election prefers the other replicas.
+	// Empty says that it has no record at all. If it has lost any, an unclean election prefers the other replicas.
 	Empty bool
 }
 

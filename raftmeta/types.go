@@ -154,7 +154,8 @@ const Rules = "millrace.rules"
 // without peers has nobody to wait for.
 const AccessRules = 2
 
-// EmptyRules is the level of Rules from which a broker says that it starts without any log: Register.Empty.
+// EmptyRules is the level of Rules from which a broker says that it starts without any record (Register.Empty), and
+// unclean elections put such replicas last, and those that are being added.
 const EmptyRules = 3
 
 // FeatureRange is the levels of a feature that a program has.
