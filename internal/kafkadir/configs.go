@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -21,6 +23,7 @@ import (
 // Kinds of records that say something of a topic, or of producer ids.
 const (
 	topicRecord       = 2
+	partitionRecord   = 3
 	configRecord      = 4
 	removeTopicRecord = 9
 	producerIDsRecord = 15
@@ -41,7 +44,8 @@ func (s *Source) readMetadata() error {
 	if err != nil {
 		return fmt.Errorf("kafkadir: %w", err)
 	}
-	m := &metadataLog{names: map[string]string{}, configs: map[string]map[string]string{}}
+	m := &metadataLog{names: map[string]string{}, counts: map[string]int{},
+		configs: map[string]map[string]string{}}
 	newest := ""
 	for _, e := range entries { // in order of names, which is that of offsets
 		if strings.HasSuffix(e.Name(), ".checkpoint") {
@@ -70,12 +74,32 @@ func (s *Source) readMetadata() error {
 			s.Topics[i].Configs[k] = v
 		}
 	}
+	return s.compare(m.counts)
+}
+
+// compare refuses a topic of which only the first partitions are here: with fewer, keys would go to others.
+func (s *Source) compare(counts map[string]int) error {
+	for _, t := range s.Topics {
+		if len(t.Partitions) < counts[t.Name] {
+			return notHere(t.Name, len(t.Partitions))
+		}
+		delete(counts, t.Name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		s.Notes = append(s.Notes, "the topic "+name+" is left out: it has no partition in this directory")
+	}
 	return nil
+}
+
+func notHere(topic string, partition int) error {
+	return fmt.Errorf("kafkadir: %s: partition %d is not here: all partitions must be in this directory",
+		topic, partition)
 }
 
 type metadataLog struct {
 	from    int64             // offset behind the snapshot
 	names   map[string]string // by topic id
+	counts  map[string]int    // of partitions, by the topic's name
 	configs map[string]map[string]string
 	nextPID int64
 }
@@ -167,7 +191,13 @@ func (m *metadataLog) apply(value []byte) error {
 	case removeTopicRecord:
 		id := string(f.take(16))
 		delete(m.configs, m.names[id])
+		delete(m.counts, m.names[id])
 		delete(m.names, id)
+	case partitionRecord:
+		if index, id := f.take(4), f.take(16); f.ok {
+			name := m.names[string(id)]
+			m.counts[name] = max(m.counts[name], int(binary.BigEndian.Uint32(index))+1)
+		}
 	case configRecord:
 		kind := f.take(1)
 		resource, _ := f.text()

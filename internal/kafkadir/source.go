@@ -85,8 +85,7 @@ func Open(dir string, recover bool) (*Source, error) {
 		t := byName[name]
 		for i, p := range t.Partitions {
 			if p.Dir == "" {
-				return nil, fmt.Errorf("kafkadir: %s: partition %d is not here: "+
-					"all partitions must be in this directory", name, i)
+				return nil, notHere(name, i)
 			}
 		}
 		if t.ID == (protocol.TopicID{}) {

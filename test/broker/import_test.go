@@ -293,6 +293,7 @@ func refusals(t *testing.T, source string) {
 		{"message format v1", func(dir string) error { return patch(filepath.Join(dir, "txn-0"), 16, 1) }},
 		{"corrupt at 0: crc", func(dir string) error { return patch(filepath.Join(dir, "txn-0"), 60, 0xff) }},
 		{"partition 1 is not here", func(dir string) error { return os.RemoveAll(filepath.Join(dir, "plain-1")) }},
+		{"partition 2 is not here", func(dir string) error { return os.RemoveAll(filepath.Join(dir, "plain-2")) }},
 		{"no log directory", func(dir string) error { return os.Remove(filepath.Join(dir, "meta.properties")) }},
 	} {
 		dir, to := copyOf(), filepath.Join(t.TempDir(), "to")
