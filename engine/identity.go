@@ -16,6 +16,7 @@ import (
 	"millrace/engine/admin"
 	"millrace/protocol"
 	"millrace/raftmeta"
+	"millrace/segment/manifest"
 )
 
 // meta.properties ties a data directory to a cluster and a node, in Kafka's names.
@@ -57,6 +58,23 @@ func (b *Broker) knownAs(o *QuorumOptions) error {
 	return errors.Join(err, b.mustBeOurs(b.cfg.DataDir, have, o.Cluster))
 }
 
+// hasManifest says that storage may have been opened with dir as its first.
+func (b *Broker) hasManifest(dir string) bool {
+	paths := manifest.Paths(dir)
+	return slices.ContainsFunc(paths[:], func(name string) bool {
+		_, err := b.cfg.FS.Stat(name)
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+}
+
+// mustBeUnused refuses a directory without meta.properties that has something in a folder.
+func (b *Broker) mustBeUnused(dir, folder, what string) error {
+	if entries, err := b.cfg.FS.List(filepath.Join(dir, folder)); err == nil && len(entries) > 0 {
+		return fmt.Errorf("engine: %s has %s but no meta.properties", dir, what)
+	}
+	return nil
+}
+
 // alsoIdentity ties a further data directory to the cluster and the node.
 func (b *Broker) alsoIdentity(dir, cluster string) error {
 	name := filepath.Join(dir, "meta.properties")
@@ -67,8 +85,8 @@ func (b *Broker) alsoIdentity(dir, cluster string) error {
 	if have != nil {
 		return b.mustBeOurs(dir, have, cluster)
 	}
-	if entries, err := b.cfg.FS.List(filepath.Join(dir, "log")); err == nil && len(entries) > 0 {
-		return fmt.Errorf("engine: %s has partitions but no meta.properties", dir)
+	if err := b.mustBeUnused(dir, "log", "partitions"); err != nil {
+		return err
 	}
 	_, err = b.writeIdentity(name, cluster, [16]byte{})
 	return err
@@ -140,8 +158,9 @@ func (b *Broker) readIdentity(name string) (map[string]string, error) {
 // found makes a new identity. The cluster is agreed on first: a crash in between leaves
 // a cluster without meta.properties, which the next start completes.
 func (b *Broker) found(name, cluster string) (dir directoryIDs, err error) {
-	if entries, err := b.cfg.FS.List(filepath.Join(b.cfg.DataDir, "journal")); err == nil && len(entries) > 0 {
-		return dir, fmt.Errorf("engine: %s has journals but no meta.properties", b.cfg.DataDir)
+	if err := cmp.Or(b.mustBeUnused(b.cfg.DataDir, "journal", "journals"),
+		b.mustBeUnused(b.cfg.DataDir, "log", "partitions")); err != nil {
+		return dir, err
 	}
 	wanted, self := b.cfg.ClusterID, raftmeta.Identity{}
 	if b.others != nil {

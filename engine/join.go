@@ -15,7 +15,6 @@ import (
 	"millrace/protocol"
 	"millrace/raftmeta"
 	"millrace/segment"
-	"millrace/segment/manifest"
 )
 
 // How a broker that has peers takes its place among them, before its cores run and after they have ended.
@@ -112,13 +111,8 @@ func (b *Broker) noteEmptied() error {
 	if b.others == nil {
 		return nil
 	}
-	if _, id := b.others.Self(); id.Starts == 1 {
+	if _, id := b.others.Self(); id.Starts == 1 || b.hasManifest(b.cfg.DataDir) {
 		return nil
-	}
-	for _, name := range manifest.Paths(b.cfg.DataDir) {
-		if _, err := b.cfg.FS.Stat(name); !errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
 	}
 	return b.markExposed(true)
 }

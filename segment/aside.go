@@ -24,7 +24,7 @@ func (s *Shard) setAside(l *Log, err error) {
 	s.stats.Aside++
 	s.shared.condition(func(c *condition) { c.aside = append(c.aside, l.dirName()) })
 	s.log.Error("a partition is set aside, all others go on: unless it is fetched anew from another replica, "+
-		"bring its files in order and start again, or delete the topic",
+		"bring its files in order and start again, or see \"Partitions that are set aside\" in docs/OPERATIONS.md",
 		"topic", l.Topic, "partition", l.TP.Partition, "dir", l.dir(), "err", err)
 	if l.awaited {
 		l.awaited = false

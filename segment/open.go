@@ -186,10 +186,10 @@ func (op *opening) run() error {
 	d := op.dir
 	steps := []step{
 		{"manifest", d.ReadManifest}, {"checkpoints", d.ReadCheckpoints}, {"newer records", d.NewerRecords},
-		{"journals", d.ReadJournals}, {"their list", d.CheckJournals},
+		{"journals", d.ReadJournals}, {"their list", d.CheckJournals}, {"further directories", d.CheckFurther},
 		{"logs", op.makeShards}, {"directories", op.placeLogs}, {"replay", op.replayAll},
 		{"files", op.finishLogs}, {"reserve", op.yieldReserve},
-		{"opening", op.markOpened}, {"journal files", op.journalFiles},
+		{"opening", op.markOpened}, {"its copies", d.MarkFurther}, {"journal files", op.journalFiles},
 	}
 	sh := &shared{logDirs: logDirs{dirs: op.o.logDirs(), count: make([]int, len(op.o.logDirs()))}}
 	sh.unfinished.Store(int32(op.cores))

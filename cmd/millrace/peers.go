@@ -192,11 +192,11 @@ func recoverCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&data, "data", "data", "data directory")
 	cmd.Flags().BoolVar(&sure, "others-are-lost", false,
-		"confirms that the other voters' data will never be used again")
+		"confirms that the lost voters' data will never be used again")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		dir := filepath.Join(data, "raft")
 		if !sure {
-			return cli.Usage("this is for when the other voters' data is gone for good: say so with --others-are-lost")
+			return cli.Usage("this is for when a majority's data is gone for good: say so with --others-are-lost")
 		}
 		if there, _ := hraft.Exists(dir); !there {
 			return cli.Failed("%s is no data directory", data)

@@ -1,7 +1,9 @@
 package broker
 
 import (
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -91,4 +93,36 @@ func TestPartitionsChangeDirectories(t *testing.T) {
 			t.Errorf("left behind: %v", rest)
 		}
 	})
+}
+
+// Mistakes with directories end the start, before it removes what it does not know.
+func TestDirectoriesThatDoNotFit(t *testing.T) {
+	t.Parallel()
+	first, second, backup := t.TempDir(), t.TempDir(), t.TempDir()
+	refused := func(dirs, words string) {
+		t.Helper()
+		if _, err := Try(t, dirs); err == nil || !strings.Contains(err.Error(), words) {
+			t.Errorf("want %q: %v", words, err)
+		}
+	}
+	p := Start(t, first+","+second)
+	createTopic(t, client(t, p), "t", 2, nil)
+	p.Stop(t)
+	must(t, os.CopyFS(backup, os.DirFS(first)))
+	p = Start(t, p.Dir)
+	for partition, w := int32(0), newCluster(t, p.Addr); partition < 2; partition++ {
+		w.produce("t", partition, 100, 900)
+	}
+	p.Stop(t)
+	before := tree(t, filepath.Join(second, "log"))
+	refused(backup+","+second, "have to be of one moment")
+	refused(second+","+first, "name it first")
+	if tree(t, filepath.Join(second, "log")) != before || !strings.Contains(before, ".log") {
+		t.Errorf("the second directory is not what it was:\n%s", before)
+	}
+	Start(t, p.Dir).Stop(t)
+
+	cutShort := t.TempDir() // an import
+	must(t, os.CopyFS(filepath.Join(cutShort, "log"), os.DirFS(filepath.Join(second, "log"))))
+	refused(cutShort, "has partitions but no meta.properties")
 }
