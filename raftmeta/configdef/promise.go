@@ -181,7 +181,20 @@ func mayBeOwn(values map[string]string, at string) bool {
 			hosts = append(hosts, host)
 		}
 	}
-	return len(hosts) == 0 || local(at) || slices.Contains(hosts, hostOf(at))
+	return len(hosts) == 0 || local(at) ||
+		slices.ContainsFunc(hosts, func(h string) bool { return alike(h, hostOf(at)) })
+}
+
+// alike says that two hosts may be one: a name may have any address, and be given with its domain or without.
+func alike(a, b string) bool {
+	x, _ := netip.ParseAddr(a)
+	y, _ := netip.ParseAddr(b)
+	if x.IsValid() || y.IsValid() {
+		return x == y || x.IsValid() != y.IsValid()
+	}
+	a, _, _ = strings.Cut(a, ".")
+	b, _, _ = strings.Cut(b, ".")
+	return strings.EqualFold(a, b)
 }
 
 func hostOf(at string) string {
