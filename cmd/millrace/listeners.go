@@ -220,10 +220,11 @@ func (s settings) protocols() (map[string]string, error) {
 		if !found {
 			return nil, s.refuse(setProtocols, "%q: want NAME:PROTOCOL", entry)
 		}
-		if name = strings.ToUpper(strings.TrimSpace(name)); out[name] != "" {
+		name, protocol = strings.ToUpper(strings.TrimSpace(name)), strings.ToUpper(strings.TrimSpace(protocol))
+		if was, twice := out[name]; twice && was != protocol {
 			return nil, s.refuse(setProtocols, "%s comes twice", name)
 		}
-		out[name] = strings.ToUpper(strings.TrimSpace(protocol))
+		out[name] = protocol
 	}
 	return out, nil
 }
@@ -242,7 +243,7 @@ func (s settings) protocol(name string, protocols map[string]string) (string, er
 	switch {
 	case mapped:
 		return "", s.refuse(setProtocols, "%s is no security protocol", protocol)
-	case len(protocols) > 0 && !strings.HasPrefix(name, plaintext):
+	case len(protocols) > 0 && strings.TrimRight(name, "0123456789") != plaintext+"_": // not of nameAll
 		return "", s.refuse(setProtocols, "the listener %s has no security protocol here", name)
 	}
 	return plaintext, nil
