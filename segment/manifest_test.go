@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -115,6 +116,39 @@ func TestJournalDir(t *testing.T) {
 		}
 		r.stop()
 	}
+}
+
+// Journal files were copied to their new place, not moved, and a start has the old setting.
+func TestOldCopyOfTheJournalIsRefused(t *testing.T) {
+	r := newRig(t, 9)
+	r.topic(1, 1, DefaultConfig())
+	r.open()
+	r.stop()
+	copyAll := func(from, to string) {
+		for _, name := range slices.DeleteFunc(r.list(from), func(n string) bool { return !journal.IsName(n) }) {
+			b, err := r.fs.ReadFile(filepath.Join(from, name))
+			if err = errors.Join(err, r.fs.MkdirAll(to), r.fs.WriteFile(filepath.Join(to, name), b)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	copyAll("/data/journal", "/fast")
+	r.o.JournalDir = "/fast"
+	r.open()
+	want := r.fill(5, 3000)
+	r.settle()
+	r.crash(false)
+	r.o.JournalDir = ""
+	if err := r.openErr(); err == nil || !strings.Contains(err.Error(), "newer ones are in /fast") {
+		t.Fatal(err)
+	}
+	copyAll("/fast", "/data/journal")
+	r.open()
+	l := r.shards[0].list[0]
+	if got := r.readAll(l, 0, l.Marks().End, 1<<20); !bytes.Equal(got, want) {
+		t.Fatalf("%d bytes of %d", len(got), len(want))
+	}
+	r.stop()
 }
 
 // TestLostJournalFile: a journal file that had acknowledged batches and is lost, or cut,

@@ -42,7 +42,7 @@ func (d *Directory) ReadJournals() error {
 		if err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(f.Commits, func(c journal.Commit) bool { return c.Needed(d.Base, d.replay) }) {
+		if d.needed(f) == 0 {
 			d.o.FS.Uncache(f.Name) // the next file takes its pages: new ones may be dear
 		}
 		f.Number = d.Journals[i].Number
@@ -75,14 +75,18 @@ func (d *Directory) ReadJournals() error {
 // CheckJournals refuses to start without a journal file that the manifest lists: what only it had
 // would be lost without a word. After a clean stop nothing in it is needed.
 func (d *Directory) CheckJournals() error {
+	was := d.State.JournalDir
+	if was == "." {
+		was = journal.Dir(d.o.Dir)
+	}
 	usable := func(f *journal.File) bool { return !f.Unusable }
 	if len(d.State.Journals) > 0 && !slices.ContainsFunc(d.Journals, usable) {
-		was := d.State.JournalDir
-		if was == "." {
-			was = journal.Dir(d.o.Dir)
-		}
 		return fmt.Errorf("segment: %s has no journal file of %s; they were in %s (journal.dir)",
 			d.o.Journals, d.o.Dir, was)
+	}
+	if !d.Clean && was != filepath.Clean(d.o.Journals) && d.neededIn(was) > d.needed(d.Journals...) {
+		return fmt.Errorf("segment: %s has an old copy of the journal files; newer ones are in %s (journal.dir)",
+			d.o.Journals, was)
 	}
 	for _, n := range d.State.Journals {
 		bad := manifest.Corrupt(journal.Name(d.o.Journals, n), 0, "missing")
@@ -99,4 +103,26 @@ func (d *Directory) CheckJournals() error {
 		d.Notes = append(d.Notes, bad.Error()+": nothing of it is needed after a clean stop")
 	}
 	return nil
+}
+
+// neededIn counts what a start would replay of the listed files in another directory, as far as they are still there.
+func (d *Directory) neededIn(dir string) (commits int) {
+	for _, n := range d.State.Journals {
+		if f, err := journal.Scan(d.o.FS, journal.Name(dir, n), d.o.ID, false); err == nil {
+			commits += d.needed(f)
+		}
+	}
+	return commits
+}
+
+// needed counts the commits that no checkpoint covers.
+func (d *Directory) needed(files ...*journal.File) (commits int) {
+	for _, f := range files {
+		for i := range f.Commits {
+			if f.Commits[i].Needed(d.Base, d.replay) {
+				commits++
+			}
+		}
+	}
+	return commits
 }
