@@ -185,13 +185,17 @@ func (b *Broker) openStorage() error {
 		JournalDir: b.cfg.JournalDir, JournalFile: b.cfg.JournalFile, JournalMax: b.cfg.JournalMaxBytes / int64(n),
 		CacheBytes: b.cfg.CacheBytes / int64(n), Log: b.cfg.Log, Now: b.cfg.Clock.Now, ColdRate: b.cfg.ColdRate,
 		Serial: b.cfg.serial, OpenFiles: b.cfg.OpenFiles, LapsFrom: b.cfg.lapsFrom, ThroughMin: b.cfg.ThroughMin,
-		ProducerBytes: b.cfg.ProducerBytes / int64(n),
+		ProducerBytes: b.cfg.ProducerBytes / int64(n), Grace: clock.Millis(b.cfg.GraceMillis),
 	}, n, b.known())
 	if err != nil {
 		return err
 	}
 	b.shards, b.directory, b.opening = shards, directory, rep
-	b.mayHaveLost = b.cfg.Durability == segment.Write && !rep.Clean && rep.Logs > 0
+	wasWrite, err := b.exposed()
+	if err != nil {
+		return err
+	}
+	b.mayHaveLost = (b.cfg.Durability == segment.Write || wasWrite != "") && !rep.Clean && rep.Logs > 0
 	b.report(rep)
 	known := func(id protocol.TopicID) bool { return b.quorum.Image().TopicByID(id) != nil }
 	return coord.ForgetDeleted(b.cfg.FS, b.cfg.DataDir, known, b.cfg.Log)

@@ -69,6 +69,7 @@ type Config struct {
 	JournalRoom     int64  // journal.max.bytes: journals are fewer and their files smaller to stay within it; 0: any
 	ThroughMin      int    // write.through.min.bytes: as in segment.Options
 	ColdRate        int64  // cold.read.bytes.per.second: as in segment.Options
+	GraceMillis     int64  // log.initial.task.delay.ms: segment.Options.Grace
 	OpenFiles       int    // segment files of all cores that may be open; 0: storage's default
 	Journals        int    // journal.count: the first so many cores own partitions; 0: as the disk suits
 
@@ -171,6 +172,7 @@ func Defaults() Config {
 		MaxConnections:      10_000,
 		MaxConnectionsPerIP: 1_000,
 		IdleMillis:          600_000,
+		GraceMillis:         30_000,
 		StallMillis:         30_000,
 		MaxUnauthenticated:  1_000,
 		LoginMillis:         10_000,

@@ -69,7 +69,8 @@ func (b *Broker) hasManifest(dir string) bool {
 
 // mustBeUnused refuses a directory without meta.properties that has something in a folder.
 func (b *Broker) mustBeUnused(dir, folder, what string) error {
-	if entries, err := b.cfg.FS.List(filepath.Join(dir, folder)); err == nil && len(entries) > 0 {
+	entries, _ := b.cfg.FS.List(filepath.Join(dir, folder))
+	if slices.ContainsFunc(entries, func(name string) bool { return name != "lost+found" }) { // it may be a mount point
 		return fmt.Errorf("engine: %s has %s but no meta.properties", dir, what)
 	}
 	return nil
@@ -241,10 +242,14 @@ func (b *Broker) register() error {
 	}
 	var inc [16]byte
 	_, _ = rand.Read(inc[:])
-	return b.ask(raftmeta.RegisterBroker{
+	err := b.ask(raftmeta.RegisterBroker{
 		ID: b.cfg.NodeID, Incarnation: inc, Rack: b.cfg.Rack, Endpoints: endpoints(b.bound),
 		NewEpochs: b.mayHaveLost,
 	})
+	if err != nil {
+		return err
+	}
+	return b.markExposed(false)
 }
 
 // finalize has the cluster agree on features that this program has, and that the one did not have which

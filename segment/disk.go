@@ -75,6 +75,11 @@ func (op *opening) finishLogs() error {
 			}
 		}
 	}
+	if op.rep.Logs > 0 {
+		for _, s := range op.shards {
+			s.retention.from = op.o.Now().Mono.Add(op.o.Grace)
+		}
+	}
 	sort.Strings(op.late)
 	op.shards[0].rm.Add(op.late...)
 	op.shards[0].shared.manifest.InCheckpoints(op.home, firstCheckpoint)

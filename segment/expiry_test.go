@@ -84,3 +84,27 @@ func TestCompactionLagWithoutTimestamps(t *testing.T) {
 	}
 	d.stop()
 }
+
+// A machine starts with its clock years ahead, and has it set a little later.
+func TestRetentionWaitsForTheClock(t *testing.T) {
+	const years = 1 << 37
+	r := newRig(t, 3)
+	r.o.Grace = 3 * retentionEvery
+	r.topic(1, 1, DefaultConfig())
+	r.open()
+	r.fill(5, 3000)
+	r.settle()
+	for _, corrected := range []bool{true, false} {
+		r.stop()
+		r.now.Wall += years
+		r.open()
+		if r.elapse(retentionEvery); corrected {
+			r.now.Wall -= years
+		}
+		r.elapse(r.o.Grace + retentionEvery)
+		if m := r.shards[0].list[0].Marks(); (m.Start == 0) != corrected {
+			t.Errorf("corrected %v: %+v", corrected, m)
+		}
+	}
+	r.stop()
+}

@@ -79,3 +79,22 @@ func TestTombstonesForEver(t *testing.T) {
 	}
 	d.stop()
 }
+
+// A machine starts with its clock behind, and has it set at once.
+func TestTombstonesOutlastAClockThatIsSet(t *testing.T) {
+	d, cfg := newEmptyLog(t, 4000), cleanConfig(4000)
+	cfg.DeleteRetentionMillis = day.Milliseconds()
+	d.shard.Configure(d.log, cfg)
+	d.settle()
+	d.now.Wall += 30 * day.Milliseconds()
+	d.tombstone("a")
+	d.round()
+	for _, after := range []time.Duration{day / 4, day} {
+		d.elapse(after)
+		d.elapse(after)
+		if d.round(); (d.first(0) == 0) != (after < day) {
+			t.Errorf("after twice %v the first record is %d", after, d.first(0))
+		}
+	}
+	d.stop()
+}

@@ -20,7 +20,8 @@ type retention struct {
 	running bool
 	soon    bool // a configuration changed
 	clock   clock.Steady
-	wall    int64 // of the last turn of a round
+	wall    int64         // of the last turn of a round
+	from    clock.Instant // on, logs are deleted for their age: Options.Grace
 	removed []*seg
 	starts  []*Log // with a new start that is not yet durable
 	drops   []*Log // dropped, their directories not yet removed
@@ -111,11 +112,12 @@ func (s *Shard) enforceRetention(l *Log) {
 	}
 	start := l.marks.Start
 	left := l.bytes
+	byAge := l.cfg.RetentionMillis >= 0 && s.now.Mono >= s.retention.from
 	for i, g := range l.segs {
 		if g.end > l.marks.High || g.size == 0 && !g.sealed() {
 			break
 		}
-		old := l.cfg.RetentionMillis >= 0 && now-g.newest(now) > l.cfg.RetentionMillis
+		old := byAge && now-g.newest(now) > l.cfg.RetentionMillis
 		if l.cfg.RetentionMillis >= 0 && g.maxTime() > now+futureSlack {
 			s.warnFuture(l, g)
 		}

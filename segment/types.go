@@ -2,6 +2,7 @@ package segment
 
 import (
 	"log/slog"
+	"time"
 
 	"millrace/internal/arena"
 	"millrace/internal/clock"
@@ -41,7 +42,11 @@ type Options struct {
 	ZeroCopyMin int   // batches from this size on reach the journal uncopied, default 64 KiB
 	ThroughMin  int   // and from this size on they may be written through to their segments, default 256 KiB
 	LapsFrom    int   // logs of a core from which on its checkpoints go in laps, default 512
-	ColdRate    int64 // bytes a second that all cores read of old data beside writers, default readcache.DefaultRate
+	// Grace is for how long nothing is deleted for its age after a start on a directory with records: the wall clock
+	// may yet have to be set.
+	Grace time.Duration
+
+	ColdRate int64 // bytes a second that all cores read of old data beside writers, default readcache.DefaultRate
 
 	ProducerBytes int64 // of the heap, for the state of idempotent producers; no limit by default
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/test/traffic"
 )
@@ -114,6 +115,22 @@ func TestAdmin(t *testing.T) {
 		code, body := p.probe(t, path)
 		if code != 200 || path == "/metrics" && !strings.Contains(body, `api="Produce"`) {
 			t.Fatalf("%s: %d\n%s", path, code, body)
+		}
+	}
+}
+
+// A crash under write may have cost records, whatever the next start is under: their offsets get another leader epoch.
+func TestLeaderEpochAfterACrash(t *testing.T) {
+	t.Parallel()
+	p := Start(t, "", "--durability", "write")
+	createTopic(t, client(t, p), "t", 1, nil)
+	newCluster(t, p.Addr).produce("t", 0, 1, 10)
+	for range 2 { // the second crash is under fsync
+		p = p.Again(t, true)
+		m, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), client(t, p))
+		must(t, err)
+		if epoch := m.Topics[0].Partitions[0].LeaderEpoch; epoch != 1 {
+			t.Errorf("leader epoch %d", epoch)
 		}
 	}
 }
