@@ -69,6 +69,8 @@ type Port struct {
 	Self   func() Hello
 	Admit  func(h Hello) error          // is asked at both ends
 	Take   func(c net.Conn, from Hello) // on a goroutine of the connection's own
+
+	names names
 }
 
 // Serve accepts until the listener is closed.
@@ -135,7 +137,7 @@ func (p *Port) answer(c net.Conn) (from Hello, err error) {
 
 // Dial connects to a node at an address. ErrRefused has the other end's reason.
 func (p *Port) Dial(addr string, kind Kind, to protocol.NodeID, r raftmeta.Route) (net.Conn, Hello, error) {
-	c, err := net.DialTimeout("tcp", addr, Patience/2) // a lost SYN would be sent again only after a second
+	c, err := p.names.dial(addr)
 	if err != nil {
 		return nil, Hello{}, err
 	}
