@@ -95,7 +95,7 @@ func (n *Node) join() error {
 		if m.Cluster, founded, err = n.discover(); err != nil {
 			return err
 		}
-	} else if _, err := n.survey(); errors.Is(err, peerport.ErrRefused) {
+	} else if err := n.belongs(m); err != nil {
 		return err
 	}
 	if n.c.ID != "" && n.c.ID != m.Cluster {
@@ -111,8 +111,35 @@ func (n *Node) join() error {
 	if err := n.catchUp(m.Starts == 0); err != nil {
 		return err
 	}
+	if slices.Contains(n.c.Peers, n.c.Address) && !slices.Contains(n.voters(), n.server().ID) {
+		n.o.Log.Warn("this node is one of its peers, and has no vote: millrace cluster voters add",
+			"voters", len(n.voters()))
+	}
 	m.Starts++
 	return n.become(m)
+}
+
+// belongs refuses a directory that a peer refuses, and one that is outnumbered by peers of another cluster: as the
+// only voter of its own it would serve beside them.
+func (n *Node) belongs(m member) error {
+	all, err := n.survey()
+	if errors.Is(err, peerport.ErrRefused) {
+		return err
+	}
+	count := map[string]int{m.Cluster: 1}
+	for _, h := range all {
+		if h.Cluster != "" && h.Directory != m.Directory {
+			count[h.Cluster]++
+		}
+	}
+	for cluster, peers := range count {
+		if peers > count[m.Cluster] {
+			return fmt.Errorf("the data directory is of cluster %s, and %d peers are of %s", m.Cluster, peers, cluster)
+		} else if cluster != m.Cluster {
+			n.o.Log.Warn("a peer is of another cluster", "here", m.Cluster, "there", cluster)
+		}
+	}
+	return nil
 }
 
 // identify finds out whose directory this is. That of a broker without peers becomes a cluster's first.

@@ -59,6 +59,7 @@ type Node struct {
 	uplink  uplink
 	office  office
 	waiting atomic.Int32 // proposals
+	told    sync.Map     // by node: when the log last said that it cannot be reached
 
 	ctx   context.Context // ends with Close
 	end   context.CancelFunc

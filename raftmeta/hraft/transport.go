@@ -79,9 +79,23 @@ func (n *Node) dial(id raft.ServerID, kind peerport.Kind, r raftmeta.Route) (net
 	c, h, err := n.port.Dial(s.Peer, kind, s.Node, r)
 	if err == nil && h.Directory != s.Directory {
 		_ = c.Close()
-		return nil, fmt.Errorf("hraft: node %d has another data directory now", s.Node)
+		c, err = nil, fmt.Errorf("hraft: node %d has another data directory now", s.Node)
+	}
+	if err != nil {
+		n.unreachable(s, err)
 	}
 	return c, err
+}
+
+// tellEvery is how often the log says that a node cannot be reached.
+const tellEvery = time.Minute
+
+// unreachable tells why: those who dial try again, and keep it to themselves.
+func (n *Node) unreachable(s raftmeta.Server, err error) {
+	if last, told := n.told.Load(s.Node); n.ctx.Err() == nil && (!told || time.Since(last.(time.Time)) > tellEvery) {
+		n.told.Store(s.Node, time.Now())
+		n.o.Log.Warn("a peer cannot be reached", "node", s.Node, "address", s.Peer, "err", err)
+	}
 }
 
 // Dial is part of raftmeta.Peers.
