@@ -93,7 +93,7 @@ func (r Reassign) apply(b *builder) Outcome {
 	for i, to := range r.Partitions {
 		out.Items[i] = b.alter(to.Of, func(c *change, _ Policy) Item {
 			if len(to.Replicas) == 0 {
-				return c.cancel()
+				return c.cancel(b.m.Feature(Rules) >= EmptyRules)
 			}
 			sorted := slices.Sorted(slices.Values(to.Replicas)) // Kafka names the lowest that is wrong
 			if it := b.checkAssignment([][]protocol.NodeID{sorted}); it.Code != protocol.None {
@@ -113,12 +113,16 @@ func (r Reassign) apply(b *builder) Outcome {
 	return out
 }
 
-// cancel goes back to the replicas that a partition had.
-func (c *change) cancel() Item {
+// cancel goes back to the replicas that a partition had. strict: an eligible one, which may be gone for good, does
+// not make up for the only ones in sync.
+func (c *change) cancel(strict bool) Item {
 	if !c.Reassigning() {
 		return Item{Code: protocol.NoReassignmentInProgress}
 	}
 	whole := slices.Concat(c.ISR, c.ELR)
+	if strict && len(c.ISR) > 0 {
+		whole = c.ISR
+	}
 	if len(whole) > 0 && len(without(whole, c.Adding...)) == 0 {
 		return Item{Code: protocol.InvalidReplicaAssignment,
 			Message: "Unable to revert the partition assignment because it would require an unclean leader election."}

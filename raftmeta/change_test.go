@@ -100,6 +100,7 @@ func TestStories(t *testing.T) {
 		"isr1 damaged1":                   "1@0 [1 2 3] [1] [2 3] [] 0 83",
 		"to423":                           "1@0 [4 2 3 1] [1 2 3] [] [] 0 0",
 		"to423 isr1234":                   "4@1 [4 2 3] [4 2 3] [] [] 0 0",
+		"to24 isr14 down1 to":             "4@1 [2 4 1 3] [4] [1] [] 0 39",
 		"to423 to":                        "1@1 [2 3 1] [1 2 3] [] [] 0 0",
 	} {
 		s, code := newStory(t), protocol.None

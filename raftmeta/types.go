@@ -155,7 +155,8 @@ const Rules = "millrace.rules"
 const AccessRules = 2
 
 // EmptyRules is the level of Rules from which a broker says that it starts without any record (Register.Empty), and
-// unclean elections put such replicas last, and those that are being added.
+// unclean elections put such replicas last, and those that are being added. No cancellation of a reassignment removes
+// all that are in sync.
 const EmptyRules = 3
 
 // FeatureRange is the levels of a feature that a program has.
