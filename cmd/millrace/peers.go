@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"net"
@@ -73,6 +74,7 @@ func anywhere(host string) bool { return host == "" || net.ParseIP(host).IsUnspe
 // machine. Of several on this machine the first is node 1.
 func (s settings) peerAddresses(p *peers, node int32) error {
 	var here []string
+	var unresolved error
 	for _, entry := range strings.Split(s.text(setPeers, ""), ",") {
 		id, address, named := strings.Cut(strings.TrimSpace(entry), "@")
 		if !named {
@@ -85,8 +87,12 @@ func (s settings) peerAddresses(p *peers, node int32) error {
 			return s.refuse(setPeers, "%s is there twice", address)
 		case named && id == strconv.Itoa(int(node)):
 			p.self = address
-		case !named && isHere(hostOf(address)):
-			here = append(here, address)
+		case !named:
+			if err := bindable(hostOf(address)); err == nil {
+				here = append(here, address)
+			} else if dns, is := errors.AsType[*net.DNSError](err); is {
+				unresolved = dns
+			}
 		}
 		p.all = append(p.all, address)
 	}
@@ -101,6 +107,8 @@ func (s settings) peerAddresses(p *peers, node int32) error {
 		p.self = p.bind
 	case len(here) == len(p.all) && node >= 1 && int(node) <= len(here):
 		p.self = here[node-1]
+	case unresolved != nil: // no wrong use: a supervisor is to try again
+		return cli.Failed("%s: which of them is node %d? %w", setPeers, node, unresolved)
 	default:
 		return s.refuse(setPeers, "which of them is node %d? Write it as %d@HOST:PORT; or, if it joins them as a "+
 			"further broker, give its own address with --peer-listen HOST:PORT", node, node)
@@ -111,9 +119,13 @@ func (s settings) peerAddresses(p *peers, node int32) error {
 
 func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }
 
-func isHere(host string) bool {
+// bindable is nil for a host of this machine.
+func bindable(host string) error {
 	l, err := net.ListenPacket("udp", net.JoinHostPort(host, "0"))
-	return err == nil && l.Close() == nil
+	if err != nil {
+		return err
+	}
+	return l.Close()
 }
 
 func (s settings) peerSecret(p *peers) error {
