@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"time"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,6 +21,7 @@ type mover struct {
 	execute  bool
 	throttle int64
 	least    int
+	drained  []int32 // none: all are balanced
 	progress io.Writer
 }
 
@@ -40,33 +41,35 @@ func clusterBalance(a *App) *cobra.Command {
 	m := &mover{App: a}
 	cmd := &cobra.Command{Use: "balance", Short: "Even out replicas, bytes and leaders over the brokers"}
 	cmd.Flags().IntVar(&m.least, "replicas", 0, "add replicas to partitions that have fewer")
-	return m.command(cmd, func(ctx context.Context, _ []string) error { return m.run(ctx, -1) })
+	return m.command(cmd, func(ctx context.Context, _ []string) error { return m.run(ctx) })
 }
 
 func clusterDrain(a *App) *cobra.Command {
 	m := &mover{App: a}
-	cmd := &cobra.Command{Use: "drain NODE", Short: "Move all replicas away from a broker"}
+	cmd := &cobra.Command{Use: "drain NODE...", Short: "Move all replicas away from brokers"}
 	return m.command(cmd, func(ctx context.Context, args []string) error {
-		id, err := nodeID(args[0])
-		if err != nil {
-			return err
+		for _, arg := range args {
+			id, err := nodeID(arg)
+			if err != nil {
+				return err
+			}
+			m.drained = append(m.drained, id)
 		}
-		return m.run(ctx, id)
+		return m.run(ctx)
 	})
 }
 
-// run drains a broker, or balances all for −1.
-func (m *mover) run(ctx context.Context, drained int32) error {
-	if n, err := m.moving(ctx); err != nil {
+func (m *mover) run(ctx context.Context) error {
+	if now, err := m.moving(ctx); err != nil {
 		return err
-	} else if n > 0 {
-		return Failed("%d partitions are being reassigned: wait for them", n)
+	} else if len(now) > 0 {
+		return Failed("%d partitions are being reassigned: wait for them", len(now))
 	}
 	l, err := m.layout(ctx)
 	if err != nil {
 		return err
 	}
-	moves, err := m.plan(l, drained)
+	moves, err := m.plan(l)
 	if err != nil {
 		return err
 	}
@@ -92,20 +95,47 @@ func (m *mover) run(ctx context.Context, drained int32) error {
 		func() error { return m.limit(ctx, after) },
 	} {
 		if err := step(); err != nil {
+			m.tellUndo(after)
 			return cmp.Or(refusal, err)
 		}
+	}
+	if refusal == nil {
+		refusal = m.arrived(ctx, moves)
 	}
 	_, err = Ask[*kmsg.ElectLeadersResponse](ctx, m.App, &kmsg.ElectLeadersRequest{TimeoutMillis: m.millis()})
 	return cmp.Or(refusal, err)
 }
 
-func (m *mover) plan(l *layout, drained int32) ([]*balance.Partition, error) {
+// tellUndo prints the commands that do what was left undone. A later run would take the throttles for an operator's.
+func (m *mover) tellUndo(after configChanges) {
+	if len(after) > 0 {
+		fmt.Fprintln(m.progress, "throttles may stay set; this puts them back:")
+	}
+	for _, r := range after {
+		of := strings.ToLower(r.ResourceType.String()) + " " + r.ResourceName
+		for _, c := range r.Configs {
+			if c.Op == kmsg.IncrementalAlterConfigOpDelete {
+				fmt.Fprintf(m.progress, "  millrace config delete %s %s\n", of, c.Name)
+			} else {
+				fmt.Fprintf(m.progress, "  millrace config set %s '%s=%s'\n", of, c.Name, *c.Value)
+			}
+		}
+	}
+}
+
+func (m *mover) plan(l *layout) ([]*balance.Partition, error) {
+	for _, id := range m.drained {
+		if l.broker(id) == nil && !slices.ContainsFunc(l.parts,
+			func(p *balance.Partition) bool { return slices.Contains(p.From, id) }) {
+			return nil, Failed("there is no broker %d", id)
+		}
+	}
 	var brokers []balance.Broker
 	for _, b := range l.Brokers {
 		switch {
-		case b.ID == drained || b.Fenced && b.Replicas == 0:
+		case slices.Contains(m.drained, b.ID) || b.Fenced && b.Replicas == 0:
 		case b.Fenced:
-			return nil, Failed("broker %d is fenced: start it, drain it, or unregister it with --force first", b.ID)
+			return nil, Failed("broker %d is fenced: start it, or name it among those to drain", b.ID)
 		default:
 			brokers = append(brokers, balance.Broker{ID: b.ID, Rack: b.Rack})
 		}
@@ -114,7 +144,7 @@ func (m *mover) plan(l *layout, drained int32) ([]*balance.Partition, error) {
 	if err != nil {
 		return nil, Failed("%w: add a broker first", err)
 	}
-	if drained < 0 {
+	if len(m.drained) == 0 {
 		plan.Replicas()
 	}
 	plan.Leaders()
@@ -198,37 +228,4 @@ func (m *mover) reassign(ctx context.Context, moves []*balance.Partition) error 
 		}
 	}
 	return Refused("the reassignment", resp.ErrorCode, resp.ErrorMessage)
-}
-
-// moving is how many partitions are being reassigned.
-func (m *mover) moving(ctx context.Context) (n int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, m.timeout)
-	defer cancel()
-	resp, err := Ask[*kmsg.ListPartitionReassignmentsResponse](ctx, m.App,
-		kmsg.NewPtrListPartitionReassignmentsRequest())
-	if err != nil {
-		return 0, err
-	}
-	for _, t := range resp.Topics {
-		n += len(t.Partitions)
-	}
-	return n, Refused("reassignments", resp.ErrorCode, resp.ErrorMessage)
-}
-
-func (m *mover) await(ctx context.Context, all int) error {
-	for left, began := -1, time.Now(); left != 0; {
-		select {
-		case <-ctx.Done():
-			return Failed("the moves go on, and a throttle stays set: see millrace cluster status")
-		case <-time.After(300 * time.Millisecond):
-		}
-		if n, err := m.moving(ctx); err != nil {
-			fmt.Fprintln(m.progress, err)
-		} else if n != left {
-			left = n
-			fmt.Fprintf(m.progress, "%d of %d partitions done after %v\n", all-n, all,
-				time.Since(began).Round(time.Second))
-		}
-	}
-	return nil
 }

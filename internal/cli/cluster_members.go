@@ -38,6 +38,14 @@ type memberRow struct {
 	Bytes    int64  `json:"bytes"`
 }
 
+// broker is nil for one that is not registered.
+func (l *layout) broker(id int32) *memberRow {
+	if i := slices.IndexFunc(l.Brokers, func(b *memberRow) bool { return b.ID == id }); i >= 0 {
+		return l.Brokers[i]
+	}
+	return nil
+}
+
 func (a *App) layout(ctx context.Context) (*layout, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
@@ -202,27 +210,31 @@ func clusterUnregister(a *App) *cobra.Command {
 	cmd := ofNode(a, "unregister", "Forget a broker that is drained and stopped",
 		func(id int32) kmsg.Request { return &kmsg.UnregisterBrokerRequest{BrokerID: id} },
 		func(r *kmsg.UnregisterBrokerResponse) (int16, *string) { return r.ErrorCode, r.ErrorMessage },
-		func(ctx context.Context, id int32) error {
-			if force {
-				return nil
-			}
-			return a.drained(ctx, id)
-		})
-	cmd.Flags().BoolVar(&force, "force", false, "also if it has replicas: it is lost for good")
+		func(ctx context.Context, id int32) error { return a.dispensable(ctx, id, force) })
+	cmd.Flags().BoolVar(&force, "force", false, "also if it has replicas or a vote: it is lost for good")
 	return cmd
 }
 
-// drained is an error if a broker has replicas.
-func (a *App) drained(ctx context.Context, id int32) error {
+// dispensable is an error if the cluster would miss a broker: one that is unregistered ends, and its vote stays.
+func (a *App) dispensable(ctx context.Context, id int32, lost bool) error {
 	l, err := a.layout(ctx)
 	if err != nil {
 		return err
 	}
-	for _, b := range l.Brokers {
-		if b.ID == id && b.Replicas > 0 {
-			return Failed("broker %d has %d replicas: 'millrace cluster drain %d' moves them, --force gives them up",
-				id, b.Replicas, id)
-		}
+	switch b := l.broker(id); {
+	case b == nil || len(l.Brokers) == 1: // the broker says why not
+		return nil
+	case lost && !b.Fenced:
+		return Failed("broker %d runs: --force is for one that is lost", id)
+	case lost:
+		return nil
+	case b.Replicas > 0:
+		return Failed("broker %d has %d replicas: 'millrace cluster drain %d' moves them, --force gives them up",
+			id, b.Replicas, id)
 	}
-	return nil
+	members, _, err := a.quorum(ctx)
+	if slices.ContainsFunc(members, func(r voterRow) bool { return r.ID == id && r.Role != "observer" }) {
+		return Failed("broker %d has a vote: 'millrace cluster voters remove %d' takes it", id, id)
+	}
+	return err
 }

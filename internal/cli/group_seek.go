@@ -190,6 +190,8 @@ func (a *App) targets(
 			prior, committed := commits[pl]
 			if committed {
 				r.Prior = &prior
+			} else if to.kind == 'r' {
+				return nil, Failed("%s/%d has no commit to count from", topic, p)
 			}
 			r.New = to.offset(prior, start[pl].offset, end[pl].offset, at[pl].offset)
 			rows = append(rows, r)

@@ -64,6 +64,20 @@ func (c trio) do(line string) string {
 	return out
 }
 
+func (c trio) refuses(line, words string) {
+	c.t.Helper()
+	if code, _, errs := c.try(line); code != 1 || !strings.Contains(errs, words) {
+		c.t.Fatalf("%s: code %d, %s", line, code, errs)
+	}
+}
+
+// awaitRunning waits until all that run know of so many brokers.
+func (c trio) awaitRunning(count int) {
+	for _, n := range c.Nodes {
+		await(c.t, "fencing", func() bool { m, err := n.Metadata(); return !n.Runs() || err == nil && len(m.Brokers) == count })
+	}
+}
+
 // written makes a topic with records in it, and returns the check that they are there.
 func (c trio) written(create string) (check func()) {
 	c.do("topic create plain -p 4 " + create)
@@ -129,13 +143,17 @@ func TestBrokerIsReplaced(t *testing.T) {
 		now := rates()
 		return strings.Contains(now, "7654321") && !strings.Contains(now, "1234567")
 	})
-	if code, _, errs := c.try("cluster unregister 2"); code != 1 || !strings.Contains(errs, "drain 2") {
-		t.Fatalf("a broker with replicas is unregistered: code %d, %s", code, errs)
-	}
+	c.refuses("cluster unregister 2", "drain 2")
 	await(t, "a quarter of the replicas", func() bool { return c.replicasOn(4) == 3 })
-	for _, line := range []string{"drain 2 --execute", "voters add 4", "voters remove 2"} {
-		c.do("cluster " + line)
-	}
+	c.refuses("cluster drain 44 --execute", "no broker 44")
+	c.refuses("cluster unregister 2 --force", "broker 2 runs")
+	c.do("cluster drain 2 --execute")
+	await(t, "the refusal for its vote", func() bool {
+		code, _, errs := c.try("cluster unregister 2")
+		return code == 1 && strings.Contains(errs, "voters remove 2")
+	})
+	c.do("cluster voters add 4")
+	c.do("cluster voters remove 2")
 	_, err := c.Nodes[1].Stop(readyWait)
 	must(t, err)
 	c.do("cluster unregister 2")
@@ -344,10 +362,8 @@ func TestLostBrokerIsUnregisteredByForce(t *testing.T) {
 	check := c.start().written("-r 4")
 	c.Nodes[3].Kill()
 	c.Nodes = c.Nodes[:3]
-	if code, _, errs := c.try("cluster unregister 4"); code != 1 || !strings.Contains(errs, "--force") {
-		t.Fatalf("code %d, %s", code, errs)
-	}
-	await(t, "fencing", func() bool { m, err := c.Nodes[0].Metadata(); return err == nil && len(m.Brokers) == 3 })
+	c.refuses("cluster unregister 4", "--force")
+	c.awaitRunning(3)
 	c.do("cluster unregister 4 --force")
 	await(t, "three registered brokers", func() bool {
 		all, err := brokers.Ask[*kmsg.DescribeClusterResponse](c.Nodes[0],
