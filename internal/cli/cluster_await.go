@@ -115,7 +115,7 @@ func (m *mover) arrived(ctx context.Context, moves []*balance.Partition) error {
 	for _, p := range moves {
 		to[place{p.Topic, p.Index}] = p.To
 	}
-	for late := time.Now().Add(m.timeout); ; time.Sleep(awaitEvery) {
+	for late := time.Now().Add(stallAfter); ; time.Sleep(awaitEvery) {
 		astray := 0
 		err := m.eachPartition(ctx, func(at place, p *kmsg.MetadataResponseTopicPartition, _ map[int32]bool) {
 			if want, planned := to[at]; planned && !slices.Equal(want, p.Replicas) {
