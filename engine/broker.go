@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -137,9 +136,8 @@ func (b *Broker) fail(err error) {
 func (b *Broker) Err() <-chan error { return b.fatal }
 
 func (b *Broker) openQuorum(open OpenQuorum) error {
-	if first := slices.IndexFunc(b.cfg.dirs(), b.hasManifest); first > 0 {
-		return fmt.Errorf("engine: %s has the journals and the metadata: name it first among the data directories",
-			b.cfg.dirs()[first])
+	if err := b.mustBeInOrder(); err != nil {
+		return err
 	}
 	o := QuorumOptions{Dir: filepath.Join(b.cfg.DataDir, "raft"), OnImage: b.publish, OnFatal: b.fail}
 	if b.cfg.Cluster.Size > 0 { // peers are not to hear of a directory that is another's

@@ -60,11 +60,22 @@ func (b *Broker) knownAs(o *QuorumOptions) error {
 
 // hasManifest says that storage may have been opened with dir as its first.
 func (b *Broker) hasManifest(dir string) bool {
-	paths := manifest.Paths(dir)
-	return slices.ContainsFunc(paths[:], func(name string) bool {
-		_, err := b.cfg.FS.Stat(name)
-		return !errors.Is(err, fs.ErrNotExist)
-	})
+	for _, name := range manifest.Paths(dir) {
+		if _, err := b.cfg.FS.Stat(name); !errors.Is(err, fs.ErrNotExist) {
+			return true
+		}
+	}
+	return false
+}
+
+// mustBeInOrder refuses data directories of which the first is not the one that was.
+func (b *Broker) mustBeInOrder() error {
+	for _, dir := range b.cfg.AlsoDirs {
+		if b.hasManifest(dir) && !b.hasManifest(b.cfg.DataDir) {
+			return fmt.Errorf("engine: %s has the metadata: name it first among the data directories", dir)
+		}
+	}
+	return nil
 }
 
 // mustBeUnused refuses a directory without meta.properties that has something in a folder.

@@ -399,7 +399,7 @@ func TestRealFiles(t *testing.T) {
 	}
 	r := newRig(t, 13)
 	r.use = vfs.OS()
-	r.o.Dir = filepath.Join(dir, "data")
+	r.o.Dir, r.o.Also = filepath.Join(dir, "data"), []string{filepath.Join(dir, "more")}
 	cfg := DefaultConfig()
 	cfg.SegmentBytes = 300_000
 	r.topic(1, 1, cfg)
