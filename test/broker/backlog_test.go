@@ -32,7 +32,8 @@ func TestBacklogOfManyPartitions(t *testing.T) {
 	for _, b := range []backlog{
 		{"little of each", 700, slices.Repeat([]int{900}, 8), 0, mib, mib, plenty, 700_000, 1.1},
 		{"more than are read at a time", 700, []int{5000, 100}, 0, 50 * mib, mib, plenty, mib, 1.1},
-		{"batches beyond the limit", 50, []int{300_000}, 0, 50 * mib, 100, plenty, 300_000, 1.1},
+		// All fit into the least read cache. Of more, the order in which reads end decides how many are read again.
+		{"batches beyond the limit", 30, []int{300_000}, 0, 50 * mib, 100, plenty, 300_000, 1.1},
 		{"more than expected and than fits into memory", 60, skewed, 200, 50 * mib, mib, little, 400_000, 12},
 	} {
 		t.Run(b.name, func(t *testing.T) {
