@@ -44,8 +44,7 @@ func (s *Source) readMetadata() error {
 	if err != nil {
 		return fmt.Errorf("kafkadir: %w", err)
 	}
-	m := &metadataLog{names: map[string]string{}, counts: map[string]int{},
-		configs: map[string]map[string]string{}}
+	m := newMetadataLog()
 	newest := ""
 	for _, e := range entries { // in order of names, which is that of offsets
 		if strings.HasSuffix(e.Name(), ".checkpoint") {
@@ -102,6 +101,10 @@ type metadataLog struct {
 	counts  map[string]int    // of partitions, by the topic's name
 	configs map[string]map[string]string
 	nextPID int64
+}
+
+func newMetadataLog() *metadataLog {
+	return &metadataLog{names: map[string]string{}, counts: map[string]int{}, configs: map[string]map[string]string{}}
 }
 
 func (m *metadataLog) read(name string, from int64) error {

@@ -20,13 +20,13 @@ func FuzzMetadata(f *testing.F) {
 	f.Add(append([]byte{frameVersion, topicRecord, 0, 2, 't'}, make([]byte, 17)...))
 	f.Add(append([]byte{frameVersion, removeTopicRecord, 0}, make([]byte, 17)...))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		m := &metadataLog{names: map[string]string{}, configs: map[string]map[string]string{}}
+		m := newMetadataLog()
 		_ = m.apply(b)
 	})
 }
 
 func TestMetadata(t *testing.T) {
-	m := &metadataLog{names: map[string]string{}, configs: map[string]map[string]string{}}
+	m := newMetadataLog()
 	id := make([]byte, 16)
 	id[3] = 7
 	for _, b := range [][]byte{
