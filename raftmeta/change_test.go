@@ -3,6 +3,7 @@ package raftmeta
 import (
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -20,9 +21,11 @@ type story struct {
 
 var theOne = protocol.TopicPartition{Topic: protocol.TopicID{1}}
 
-func newStory(t *testing.T) *story {
+func newStory(t *testing.T) *story { return newStoryAt(t, EmptyRules) }
+
+func newStoryAt(t *testing.T, level int16) *story {
 	s := &story{t: t, m: Empty()}
-	s.do(SetFeatures{[]Feature{{Rules, EmptyRules}}})
+	s.do(SetFeatures{[]Feature{{Rules, level}}})
 	for _, step := range strings.Fields("start1 start2 start3 start4 up1 up2 up3 up4") {
 		s.step(step)
 	}
@@ -159,6 +162,41 @@ func TestRegistrationsRefused(t *testing.T) {
 	}
 }
 
+func randomStep(rng *rand.Rand, verbs []string) string {
+	step, order := verbs[rng.IntN(len(verbs))], rng.Perm(4)
+	if step == "to" && rng.IntN(3) == 0 {
+		return step // cancels
+	}
+	for _, i := range order[:1+rng.IntN(3)] {
+		step += string(rune('1' + i))
+	}
+	return step
+}
+
+// Brokers of two builds apply one log, and a new build applies an old log again: what a level does must never
+// change. The sums of levels 1 and 2 are those of the last build without level 3. New behaviour takes a new level.
+func TestLevelsKeepTheirRules(t *testing.T) {
+	verbs := strings.Fields("start lossy up up up down down leave isr isr isr to to damaged forget min prefer unclean")
+	for level, want := range map[int16]uint32{1: 0xf0279b4d, AccessRules: 0xf0279b4d, EmptyRules: 0x7c996cb5} {
+		rng, sum, verbs := rand.New(rand.NewPCG(3, 4)), crc32.NewIEEE(), verbs
+		if level >= EmptyRules {
+			verbs = append(verbs, "empty")
+		}
+		for range 500 {
+			s := newStoryAt(t, level)
+			for range 100 {
+				code := s.step(randomStep(rng, verbs))
+				p := s.m.Partition(theOne)
+				fmt.Fprintln(sum, int16(code), p.Leader, p.LeaderEpoch, p.PartitionEpoch, p.Replicas, p.ISR, p.ELR,
+					p.LastKnownELR, p.Adding, p.Removing)
+			}
+		}
+		if sum.Sum32() != want {
+			t.Errorf("level %d: the sum of all outcomes is %#x, not %#x", level, sum.Sum32(), want)
+		}
+	}
+}
+
 // A million commands, with a commit after each one that allows it: who may be elected has them all (I7).
 func TestRandomCommands(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -166,14 +204,8 @@ func TestRandomCommands(t *testing.T) {
 	for range 5000 {
 		s, whole, steps := newStory(t), []protocol.NodeID{1, 2, 3}, ""
 		for range 200 {
-			verb, order := verbs[rng.IntN(len(verbs))], rng.Perm(4)
-			step, was := verb, *s.m.Partition(theOne)
-			for _, i := range order[:1+rng.IntN(3)] {
-				step += string(rune('1' + i))
-			}
-			if verb == "to" && rng.IntN(3) == 0 {
-				step = verb
-			}
+			step, was := randomStep(rng, verbs), *s.m.Partition(theOne)
+			verb := strings.TrimRight(step, "1234")
 			taken := s.step(step) == protocol.None
 			p := s.m.Partition(theOne)
 			switch steps += " " + step; {
@@ -182,7 +214,7 @@ func TestRandomCommands(t *testing.T) {
 			case taken && verb == "isr":
 				whole = slices.Concat(whole, p.ISR)
 			case taken && (verb == "lossy" || verb == "empty" || verb == "damaged"):
-				whole = without(whole, protocol.NodeID(order[0]+1))
+				whole = without(whole, protocol.NodeID(step[len(verb)]-'0'))
 			}
 			whole = among(whole, p.Replicas)
 			if len(without(slices.Concat(p.ISR, p.ELR), whole...)) > 0 || len(among(p.ISR, p.ELR)) > 0 ||
