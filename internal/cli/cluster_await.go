@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,22 +19,19 @@ const (
 	stallAfter = 5 * time.Second // without progress, the reasons are looked for
 )
 
+// ErrMovesCancelled is in the error of a command whose reassignments somebody else has ended.
+var ErrMovesCancelled = errors.New("their moves were cancelled or changed")
+
 // moving are the partitions that are being reassigned.
 func (m *mover) moving(ctx context.Context) (map[place]bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
-	resp, err := Ask[*kmsg.ListPartitionReassignmentsResponse](ctx, m.App,
-		kmsg.NewPtrListPartitionReassignmentsRequest())
-	if err != nil {
-		return nil, err
-	}
+	rows, err := listMoves(ctx, m.App)
 	all := map[place]bool{}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			all[place{t.Topic, p.Partition}] = true
-		}
+	for _, r := range rows {
+		all[place{r.Topic, r.Partition}] = true
 	}
-	return all, Refused("reassignments", resp.ErrorCode, resp.ErrorMessage)
+	return all, err
 }
 
 // await returns when no partition is being reassigned, and tells what holds that up.
@@ -126,7 +124,7 @@ func (m *mover) arrived(ctx context.Context, moves []*balance.Partition) error {
 			return err
 		}
 		if time.Now().After(late) {
-			return Failed("%d partitions are not where they were to go: their moves were cancelled or changed", astray)
+			return Failed("%d partitions are not where they were to go: %w", astray, ErrMovesCancelled)
 		}
 	}
 }

@@ -16,25 +16,33 @@ type moveRow struct {
 	Removing  []int32 `json:"removing"`
 }
 
+// listMoves asks which partitions are being reassigned.
+func listMoves(ctx context.Context, a *App) ([]moveRow, error) {
+	resp, err := Ask[*kmsg.ListPartitionReassignmentsResponse](ctx, a, kmsg.NewPtrListPartitionReassignmentsRequest())
+	if err != nil {
+		return nil, err
+	}
+	rows := []moveRow{}
+	for _, topic := range resp.Topics {
+		for _, p := range topic.Partitions {
+			rows = append(rows, moveRow{topic.Topic, p.Partition, p.AddingReplicas, p.RemovingReplicas})
+		}
+	}
+	return rows, Refused("reassignments", resp.ErrorCode, resp.ErrorMessage)
+}
+
 func clusterMoves(a *App) *cobra.Command {
 	cmd := &cobra.Command{Use: "moves", Short: "Show the partitions that are being reassigned, or cancel that"}
 	cancel := cmd.Flags().Bool("cancel", false, "leave them with the replicas that they had")
 	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
-		resp, err := Ask[*kmsg.ListPartitionReassignmentsResponse](ctx, a,
-			kmsg.NewPtrListPartitionReassignmentsRequest())
-		if err != nil {
-			return err
-		}
+		rows, err := listMoves(ctx, a)
 		var back []*balance.Partition // no replicas to go to: that cancels (KIP-455)
-		rows, t := []moveRow{}, NewTable("", "TOPIC", "PARTITION", "ADDING", "REMOVING")
-		for _, topic := range resp.Topics {
-			for _, p := range topic.Partitions {
-				back = append(back, &balance.Partition{Topic: topic.Topic, Index: p.Partition})
-				rows = append(rows, moveRow{topic.Topic, p.Partition, p.AddingReplicas, p.RemovingReplicas})
-				t.Row(topic.Topic, p.Partition, ids(p.AddingReplicas), ids(p.RemovingReplicas))
-			}
+		t := NewTable("", "TOPIC", "PARTITION", "ADDING", "REMOVING")
+		for _, r := range rows {
+			back = append(back, &balance.Partition{Topic: r.Topic, Index: r.Partition})
+			t.Row(r.Topic, r.Partition, ids(r.Adding), ids(r.Removing))
 		}
-		if err = Refused("reassignments", resp.ErrorCode, resp.ErrorMessage); *cancel && len(back) > 0 {
+		if *cancel && len(back) > 0 {
 			err = (&mover{App: a}).reassign(ctx, back)
 		}
 		if err != nil {

@@ -143,6 +143,7 @@ func (c *Console) act(w http.ResponseWriter, r *http.Request) {
 	end, failed := event{End: "ok"}, error(nil)
 	if err = errors.Join(err, busy); err != nil { // its words may quote what was typed, so they are not audited
 		end, failed = event{End: "failed", Text: visible(err.Error())}, errors.New("failed")
+		end.MovesCancelled = errors.Is(err, cli.ErrMovesCancelled)
 	}
 	if values["dry"] == "" {
 		c.Observer.Expire()

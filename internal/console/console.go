@@ -234,6 +234,8 @@ type event struct {
 	HTML string `json:"html,omitempty"`
 	Text string `json:"text,omitempty"`
 	End  string `json:"end,omitempty"` // of an action: ok or failed
+
+	MovesCancelled bool `json:"movesCancelled,omitempty"` // is why it failed
 }
 
 func send(w http.ResponseWriter, e event) error {

@@ -69,7 +69,7 @@ function prepare(dialog) {
     (is ? cancel : close).focus();
   };
   let moving; // is called once the moves have begun
-  let wanted; // a failure that Cancel brings about
+  let cancelled; // by this dialog, so that it is no failure
   const run = async (url, values, signal, done) => {
     try {
       for await (const e of post(url, values, signal)) {
@@ -77,7 +77,7 @@ function prepare(dialog) {
         if (part) bar.value = part[1] / Math.max(part[2], 1);
         if (part) moving?.();
         if (e.html) result.append(parse(e.html));
-        else if (e.end === 'ok' || e.end && wanted?.test(e.text)) done();
+        else if (e.end === 'ok' || cancelled && e.movesCancelled) done();
         else print(e.text, e.end);
       }
     } catch (err) {
@@ -92,14 +92,14 @@ function prepare(dialog) {
     cancel.onclick = () => {
       if (values.dry || !form.dataset.cancel) return stop.abort();
       ending = 'Ended. Partitions that had arrived stay where they are.';
-      wanted = /moves were cancelled/;
+      cancelled = true;
       moving = () => { // they may still be planned, and then there is nothing to end yet
         moving = null;
         run(form.dataset.cancel, {}, null, () => {});
       };
       if (bar.hasAttribute('value')) moving();
     };
-    moving = wanted = null;
+    moving = cancelled = null;
     result.replaceChildren();
     busy(true);
     await run(form.action, values, stop.signal, () => {
