@@ -119,6 +119,7 @@ func newCore(p parts) *Core {
 // Step runs one turn. It is a function of the core and its input: docs/decisions/0019-pure-turns.md.
 func (c *Core) Step(in *Input, out *Output) {
 	c.begin(in, out)
+	c.now.Majority = c.member.majority.WallAt(c.now.Mono)
 	c.net.Begin(c.now.Mono)
 	c.net.Handed(in.Handed)
 	c.net.Quotas().Begin(c.now.Mono, in.Handed, len(in.Done)+len(in.Events))

@@ -198,7 +198,7 @@ func (b *Broker) clusterFigures() status.Cluster {
 		q = b.others.Figures()
 	}
 	f := status.Cluster{Leader: q.Leader, Term: q.Term, Last: q.Last, Committed: q.Committed, Voters: q.Voters,
-		Partitions: img.PartitionCount()}
+		ClockAhead: q.ClockAhead, Partitions: img.PartitionCount()}
 	count := func(n *int, is bool) {
 		if is {
 			*n++

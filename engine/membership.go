@@ -17,6 +17,7 @@ type membership struct {
 	self       raftmeta.Member // without an epoch: the broker has no peers
 	lease      clock.Instant
 	controller protocol.NodeID
+	majority   clock.Now // the last Lease.Majority; it runs on while there is no controller
 
 	confirmations confirmations
 	held          []*held
@@ -29,6 +30,7 @@ type membership struct {
 	leaving clock.Instant // it waits so long for the others to take over; 0: it stays
 	stopBy  clock.Instant // the cores stop then, however long sessions are
 	left    bool
+	skewed  bool   // the log has said that the clock is off
 	joined  func() // is told once when clients may come
 }
 
@@ -75,7 +77,7 @@ func (c *Core) heartbeatNow() {
 			c.seldom.Say(sent, "stalled", c.log.Error, "the disk does not answer: other brokers take over")
 			return
 		}
-		h := raftmeta.Heartbeat{Broker: m.self, Index: index}
+		h := raftmeta.Heartbeat{Broker: m.self, Index: index, Wall: c.now.Wall}
 		c.tell(func() {
 			c.others.Heartbeat(h, func(l raftmeta.Lease, err error) {
 				if err == nil {
@@ -102,17 +104,37 @@ func (c *Core) leased(sent clock.Instant, l raftmeta.Lease) {
 	if c.stopping || self == nil {
 		return
 	}
+	told := c.now.Mono
 	for i := range c.cores() {
 		c.call(i, func(on *Core) {
 			on.member.lease, on.member.controller = max(on.member.lease, sent.Add(l.For)), l.Controller
+			if l.Majority != 0 {
+				on.member.majority = clock.Now{Mono: told, Wall: l.Majority}
+			}
 		})
 	}
+	c.watchClock(l.Majority)
 	if m.joined != nil && l.For > 0 && self.Active() {
 		c.tell(m.joined)
 		m.joined = nil
 	}
 	if m.leaving != 0 && self.ShuttingDown && l.Slowest >= self.Changed {
 		c.stopAll(c.cfg.Cluster.Session / 3 * lingerThirds)
+	}
+}
+
+// watchClock tells the log when the wall clock parts from those of the others, and when it is back.
+func (c *Core) watchClock(majority int64) {
+	m, ahead := &c.member, c.now.Wall-majority
+	switch off := max(ahead, -ahead); {
+	case majority == 0:
+	case off > clock.Slack && !m.skewed:
+		m.skewed = true
+		c.log.Warn("this broker's clock differs from those of most others: it gives wrong timestamps, and "+
+			"deletes by the earlier time", "ahead", clock.Millis(ahead).String())
+	case off < clock.Slack/2 && m.skewed:
+		m.skewed = false
+		c.log.Info("this broker's clock agrees with the others again")
 	}
 }
 

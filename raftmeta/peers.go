@@ -43,6 +43,7 @@ type Route struct {
 type Heartbeat struct {
 	Broker Member
 	Index  uint64 // of the image that all its cores have
+	Wall   int64  // its clock, ms since the epoch. 0: an older build
 }
 
 // Lease answers it.
@@ -52,6 +53,9 @@ type Lease struct {
 	For time.Duration
 	// Slowest is the oldest image of a broker that is not fenced; told to who shuts down.
 	Slowest uint64
+	// Majority is the time that the clocks of more than half of the live brokers have reached, in ms since the epoch.
+	// 0: too few were heard.
+	Majority int64
 }
 
 // Members are the quorum as its leader sees it.
@@ -77,4 +81,5 @@ type QuorumFigures struct {
 	Leader                protocol.NodeID // −1: none is known
 	Term, Last, Committed uint64
 	Voters                int
+	ClockAhead            int64 // ms of this broker's clock beyond Lease.Majority, when that was last told
 }

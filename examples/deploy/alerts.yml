@@ -30,6 +30,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The metadata quorum elects again and again."
+      - alert: MillraceClockOffset
+        expr: abs(millrace_clock_offset_seconds{job="millrace"}) > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from those of most brokers."
       - alert: MillraceOfflinePartitions
         expr: sum(kafka_controller_kafkacontroller_offlinepartitionscount{job="millrace"}) > 0
         for: 1m

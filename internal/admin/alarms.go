@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/internal/admin/status"
+	"millrace/internal/clock"
 	"millrace/protocol"
 )
 
@@ -36,6 +37,9 @@ func alarms(v *status.Overview, c *Census, cores []status.Core) (all []status.Al
 		fmt.Sprintf("At the present rate the disk is full in %.1f hours.", 24*v.DiskDaysLeft), makeRoom)
 	when(b.Cluster.Fenced > 0, fmt.Sprintf("Brokers that are down or cut off: %d.", b.Cluster.Fenced),
 		"Start them; drain and unregister one that is gone for good.")
+	off := max(b.Cluster.ClockAhead, -b.Cluster.ClockAhead)
+	when(off > clock.Slack, fmt.Sprintf("This broker's clock differs by %v from those of most others.",
+		clock.Millis(off).Round(time.Second)), "Check the time service of all hosts: timestamps go by it.")
 	when(v.UnderReplicated > 0, fmt.Sprintf("Under-replicated partitions: %d.", v.UnderReplicated),
 		"Stop no further broker until their replicas have caught up.")
 	when(slices.ContainsFunc(v.Cores, func(k status.CoreLoad) bool { return k.Busy > 0.9 }), "A core is saturated.",

@@ -32,6 +32,8 @@ func (e *emitter) cluster(s *status.Snapshot) {
 	e.gauge("millrace_raft_last_index", "Last entry of the metadata log here.", float64(c.Last))
 	e.gauge("millrace_raft_commit_index", "Last entry that is known to be agreed.", float64(c.Committed))
 	e.gauge("millrace_raft_voters", "Members of the metadata quorum that have a vote.", float64(c.Voters))
+	e.gauge("millrace_clock_offset_seconds", "How far this broker's clock is ahead of what most brokers' have reached.",
+		float64(c.ClockAhead)/1000)
 	e.replicas(s)
 }
 

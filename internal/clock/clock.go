@@ -46,7 +46,20 @@ func (i Instant) After(j Instant) bool { return i > j }
 type Now struct {
 	Mono Instant
 	Wall int64 // milliseconds since the epoch, Kafka's unit of timestamps
+	// Majority is the wall time that the clocks of more than half of a cluster's brokers have reached. 0: not known.
+	Majority int64
 }
+
+// WallAt is what the wall clock says at another instant if nobody sets it; 0 if Wall is 0, which is "not known".
+func (n Now) WallAt(i Instant) int64 {
+	if n.Wall == 0 {
+		return 0
+	}
+	return n.Wall + i.Sub(n.Mono).Milliseconds()
+}
+
+// Slack is by how many milliseconds wall clocks may differ, or step, and still be believed.
+const Slack = 60_000
 
 // Clock is the seam that the simulator replaces.
 type Clock interface{ Now() Now }

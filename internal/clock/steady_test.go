@@ -38,4 +38,18 @@ func TestSteady(t *testing.T) {
 	if got := step(time.Millisecond, -year); got != now.Wall {
 		t.Fatalf("set back: %d, the clock says %d", got, now.Wall)
 	}
+	before = now.Wall
+	step(time.Minute, 2*Slack)
+	step(59*time.Minute, year)
+	if got := step(time.Minute, 0); got != before+61*60_000 {
+		t.Fatalf("a minute after a second jump: %d, want %d", got, before+61*60_000)
+	}
+	now.Majority = before
+	if got := step(time.Hour, 0); got != before+Slack {
+		t.Fatalf("ahead of the cluster: %d, want %d", got, before+Slack)
+	}
+	now.Majority = now.Wall + year
+	if got := step(0, 0); got != now.Wall {
+		t.Fatalf("behind the cluster: %d, the clock says %d", got, now.Wall)
+	}
 }

@@ -24,7 +24,8 @@ type Controller struct {
 	o         Options
 	sessions  map[protocol.NodeID]*session
 	rebalance clock.Instant
-	settled   uint64 // index of the last image in which no reassignment was due to end
+	settled   uint64    // index of the last image in which no reassignment was due to end
+	majority  clock.Now // the wall time of Lease.Majority, as of the last step
 }
 
 // session is one start of a broker.
@@ -35,6 +36,7 @@ type session struct {
 	index  uint64        // of its image
 	target uint64        // which it has to reach
 	by     clock.Instant // then
+	clock  clock.Now     // its wall time, when it was last heard
 }
 
 // New gives all brokers a session's time to be heard.
@@ -53,12 +55,13 @@ func (c *Controller) session(now clock.Instant, b *raftmeta.Broker) *session {
 
 // Heartbeat renews a session, unless the broker does not follow the metadata: it would lead nothing that it is given.
 func (c *Controller) Heartbeat(now clock.Instant, m *raftmeta.Image, h raftmeta.Heartbeat) raftmeta.Lease {
-	lease := raftmeta.Lease{Controller: c.o.Node}
+	lease := raftmeta.Lease{Controller: c.o.Node, Majority: c.majority.WallAt(now)}
 	if !m.Current(h.Broker) {
 		return lease
 	}
 	b := m.Broker(h.Broker.ID)
 	s := c.session(now, b)
+	s.clock = clock.Now{Mono: now, Wall: h.Wall}
 	if s.index = max(s.index, h.Index); s.index >= s.target {
 		s.target, s.by = m.Index(), now.Add(c.o.Session)
 	}
@@ -86,6 +89,7 @@ func (c *Controller) Suspect(now clock.Instant, m *raftmeta.Image, who raftmeta.
 
 // Step says what is to be proposed. Who calls it again before that is decided is told again.
 func (c *Controller) Step(now clock.Instant, m *raftmeta.Image) (commands []raftmeta.Command) {
+	c.majority = clock.Now{Mono: now, Wall: c.majorityTime(now, m)}
 	fence, unfence := raftmeta.BrokerState{State: raftmeta.Fenced}, raftmeta.BrokerState{State: raftmeta.Unfenced}
 	for i := range m.Brokers() {
 		b := &m.Brokers()[i]
@@ -118,6 +122,21 @@ func (c *Controller) Step(now clock.Instant, m *raftmeta.Image) (commands []raft
 		}
 	}
 	return commands
+}
+
+// majorityTime is Lease.Majority. The last live broker of several is no witness for itself.
+func (c *Controller) majorityTime(now clock.Instant, m *raftmeta.Image) int64 {
+	var times []int64
+	for i := range m.Brokers() {
+		if s := c.session(now, &m.Brokers()[i]); now < s.until {
+			times = append(times, s.clock.WallAt(now)) // 0 of one that was not heard
+		}
+	}
+	if len(times) < min(len(m.Brokers()), 2) || len(times) == 0 {
+		return 0
+	}
+	slices.Sort(times)
+	return times[(len(times)-1)/2]
 }
 
 // endReassignments names the replicas in sync once more, for their leaders: the epochs make that void if anything

@@ -134,3 +134,27 @@ func TestElectionEndsReassignment(t *testing.T) {
 		t.Fatalf("after %d commands: %+v", f.m.Index()-before, p)
 	}
 }
+
+func TestMajorityTime(t *testing.T) {
+	for _, k := range []struct {
+		walls []int64 // 0: not heard by this controller; −1: dead
+		want  int64
+	}{
+		{[]int64{5}, 5}, {[]int64{5, 9}, 5}, {[]int64{9, 1, 5}, 5}, {[]int64{9, 9, 5, 5}, 5},
+		{[]int64{9, 0, 0}, 0}, {[]int64{9, 5, 0}, 5}, {[]int64{9, -1, -1}, 0}, {[]int64{9, 9, 5, -1, -1}, 9},
+	} {
+		f := newFleet(t, len(k.walls), 0, 0)
+		f.c = New(f.c.o, f.now)
+		var last raftmeta.Heartbeat
+		for i, b := range slices.Backward(f.m.Brokers()) {
+			last = raftmeta.Heartbeat{Broker: raftmeta.Member{ID: b.ID, Epoch: b.Epoch}, Wall: k.walls[i]}
+			if f.c.Heartbeat(f.now, f.m, last); last.Wall < 0 {
+				f.c.Suspect(f.now, f.m, last.Broker, 0)
+			}
+		}
+		f.c.Step(f.now, f.m)
+		if got := f.c.Heartbeat(f.now, f.m, last).Majority; got != k.want {
+			t.Errorf("%v: %d, want %d", k.walls, got, k.want)
+		}
+	}
+}

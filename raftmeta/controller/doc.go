@@ -1,5 +1,5 @@
 // Package controller decides what time decides: which brokers are fenced, and when preferred leaders get their
-// partitions back. It is pure, and runs where the quorum's leader is.
+// partitions back. It tells brokers what most of their clocks say. It is pure, and runs where the quorum's leader is.
 //
 // Not its job: what follows for partitions (raftmeta's Apply), and carrying heartbeats.
 //

@@ -175,7 +175,11 @@ func (n *Node) Heartbeat(h raftmeta.Heartbeat, done func(raftmeta.Lease, error))
 			return
 		}
 		a, err := n.askOf(id, &Request{Heartbeat: &Beat{h, n.raft().LastIndex()}}, peerport.Patience)
-		done(cmp.Or(a, new(Answer)).Lease, err)
+		lease := cmp.Or(a, new(Answer)).Lease
+		if lease.Majority != 0 {
+			n.ahead.Store(h.Wall - lease.Majority)
+		}
+		done(lease, err)
 	}()
 }
 

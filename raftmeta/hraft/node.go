@@ -59,6 +59,7 @@ type Node struct {
 	uplink  uplink
 	office  office
 	waiting atomic.Int32 // proposals
+	ahead   atomic.Int64 // QuorumFigures.ClockAhead
 	told    sync.Map     // by node: when the log last said that it cannot be reached
 
 	ctx   context.Context // ends with Close
@@ -199,7 +200,7 @@ func (n *Node) Figures() raftmeta.QuorumFigures {
 	r := n.raft()
 	leader, _ := parseID(n.leader())
 	return raftmeta.QuorumFigures{Leader: leader, Term: r.CurrentTerm(), Last: r.LastIndex(),
-		Committed: r.CommitIndex(), Voters: len(n.voters())}
+		Committed: r.CommitIndex(), Voters: len(n.voters()), ClockAhead: n.ahead.Load()}
 }
 
 func (n *Node) leader() raft.ServerID {

@@ -81,6 +81,7 @@ type Cluster struct {
 	Leader                 int32  // of the metadata quorum, −1: none
 	Term, Last, Committed  uint64 // of its log
 	Voters, Active, Fenced int    // brokers
+	ClockAhead             int64  // ms of this broker's clock beyond what most brokers' have reached
 
 	Partitions         int
 	Offline, Displaced int // partitions: without a leader; not led by the preferred one
