@@ -47,6 +47,7 @@ type cleaner struct {
 	seen    int           // and in the last one
 	queued  bool          // all cleaners were at work for other cores
 	full    clock.Instant // no round before: there was no space for what it writes
+	from    clock.Instant // on, rounds begin: see awaitClock
 	behind  bool          // some log would be due if a checkpoint had written its segments
 	asked   clock.Instant // when one was asked for
 	segs    []compact.Segment
@@ -138,7 +139,7 @@ func (s *Shard) choose() {
 		c.asked = s.now.Mono.Add(max(c.backoff(), time.Second))
 	}
 	if best == nil || best.left() || best.cutting || !s.cleanable(best) || c.now != nil || s.draining ||
-		s.now.Mono < c.full {
+		s.now.Mono < max(c.full, c.from) {
 		return
 	}
 	// A walk over many logs takes turns, in which this one may have lost segments at either end.

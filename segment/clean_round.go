@@ -3,7 +3,6 @@ package segment
 import (
 	"errors"
 	"io/fs"
-	"math"
 	"slices"
 	"time"
 
@@ -96,8 +95,8 @@ func (s *Shard) startRound(l *Log, st compact.State) {
 	}
 	t.out = &swap.Output{Place: t.place, Numbers: &s.shared.cleaners.gen, Interval: l.cfg.IndexInterval}
 	t.o.FirstDirty, t.o.Bound, t.o.Plain = l.clean.dirty, st.Bound, l.clean.plain
-	behind := max(s.now.Wall-s.retention.wall, 0) // a horizon must not have passed when that clock has caught up
-	t.o.Now, t.o.DeleteRetention = s.retention.wall, min(l.cfg.DeleteRetentionMillis, math.MaxInt64-behind)+behind
+	t.o.Now, t.o.DeleteRetention = s.retention.wall, l.cfg.DeleteRetentionMillis
+	t.o.Behind = max(s.now.Wall-s.retention.wall, 0)
 	t.o.SegmentBytes, t.o.IndexBytes = l.segmentBytes(), l.cfg.IndexBytes
 	t.o.InflateMost, t.o.NoPurge = inflateClean, s.now.Mono < l.clean.purgeAt
 	t.o.Buffer, t.o.Out = min(max(cfg.BufferBytes/2, 4096), 8<<20), t.out

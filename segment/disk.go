@@ -8,7 +8,9 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"time"
 
+	"millrace/internal/clock"
 	"millrace/internal/parallel"
 	"millrace/internal/vfs"
 	"millrace/protocol"
@@ -76,14 +78,28 @@ func (op *opening) finishLogs() error {
 		}
 	}
 	if op.rep.Logs > 0 {
-		for _, s := range op.shards {
-			s.retention.from = op.o.Now().Mono.Add(op.o.Grace)
-		}
+		op.awaitClock()
 	}
 	sort.Strings(op.late)
 	op.shards[0].rm.Add(op.late...)
 	op.shards[0].shared.manifest.InCheckpoints(op.home, firstCheckpoint)
 	return nil
+}
+
+// awaitClock leaves time to set the clock right before anything goes for its age. Compaction, which Kafka begins at
+// once, waits only if no record of the last hour bears the clock out.
+func (op *opening) awaitClock() {
+	now, recent := op.o.Now(), false
+	for _, s := range op.shards {
+		recent = recent || slices.ContainsFunc(s.list, func(l *Log) bool {
+			return l.active() != nil && clock.Within(now.Wall, l.active().maxTime(), time.Hour.Milliseconds())
+		})
+	}
+	for _, s := range op.shards {
+		if s.retention.from = now.Mono.Add(op.o.Grace); !recent {
+			s.clean.from = s.retention.from
+		}
+	}
 }
 
 // home is the core of a log, and whether it is set aside there.

@@ -98,3 +98,28 @@ func TestTombstonesOutlastAClockThatIsSet(t *testing.T) {
 	}
 	d.stop()
 }
+
+// A machine starts with its clock years ahead, and has it set at once.
+func TestNothingAgesBeforeTheClockIsSet(t *testing.T) {
+	const years = 1 << 37
+	for _, ahead := range []int64{years, 1000} {
+		d := newEmptyLog(t, 4000)
+		d.append(makeProducerBatch(t, 1, 10, d.now.Wall, 1, 7, 0, 0))
+		for range 3 {
+			d.record(0, "a", 3000)
+		}
+		d.stop()
+		d.o.Grace, d.now.Wall = 30*retentionEvery, d.now.Wall+ahead
+		d.resume()
+		d.shard.Configure(d.log, cleanConfig(4000))
+		for _, over := range []bool{false, true} {
+			d.elapse(d.o.Grace / 3)
+			d.elapse(d.o.Grace / 3)
+			cleaned, forgotten := d.shard.clean.stats.Runs > 0, d.log.producers.Len() == 0
+			if cleaned != (over || ahead < years) || forgotten != (over && ahead == years) {
+				t.Errorf("%d ms ahead, over %v: cleaned %v, forgotten %v", ahead, over, cleaned, forgotten)
+			}
+		}
+		d.stop()
+	}
+}

@@ -21,7 +21,7 @@ type retention struct {
 	soon    bool // a configuration changed
 	clock   clock.Steady
 	wall    int64         // of the last turn of a round
-	from    clock.Instant // on, logs are deleted for their age: Options.Grace
+	from    clock.Instant // on, records and producers go for their age: Options.Grace
 	removed []*seg
 	starts  []*Log // with a new start that is not yet durable
 	drops   []*Log // dropped, their directories not yet removed
@@ -98,8 +98,10 @@ func (s *Shard) renameTurn() {
 
 // enforceRetention rolls by age and deletes by time and by size.
 func (s *Shard) enforceRetention(l *Log) {
-	now := s.retention.wall
-	l.producers.Expire(now, s.retention.forgetAfter)
+	now, believed := s.retention.wall, s.now.Mono >= s.retention.from
+	if believed {
+		l.producers.Expire(now, s.retention.forgetAfter)
+	}
 	if l.fault != nil {
 		return
 	}
@@ -112,13 +114,13 @@ func (s *Shard) enforceRetention(l *Log) {
 	}
 	start := l.marks.Start
 	left := l.bytes
-	byAge := l.cfg.RetentionMillis >= 0 && s.now.Mono >= s.retention.from
+	byAge := l.cfg.RetentionMillis >= 0 && believed
 	for i, g := range l.segs {
 		if g.end > l.marks.High || g.size == 0 && !g.sealed() {
 			break
 		}
 		old := byAge && now-g.newest(now) > l.cfg.RetentionMillis
-		if l.cfg.RetentionMillis >= 0 && g.maxTime() > now+futureSlack {
+		if l.cfg.RetentionMillis >= 0 && g.maxTime() > now+clock.Slack {
 			s.warnFuture(l, g)
 		}
 		big := l.cfg.RetentionBytes >= 0 && left-g.size >= l.cfg.RetentionBytes
@@ -141,9 +143,6 @@ func (s *Shard) enforceRetention(l *Log) {
 		s.SetStart(l, start)
 	}
 }
-
-// futureSlack is how far ahead of the broker's clocks may be that give records their times.
-const futureSlack = 60_000
 
 // warnFuture says once of a log that records from the future keep it from growing old, as Kafka
 // does at every look.

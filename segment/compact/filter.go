@@ -15,6 +15,7 @@ type Last struct {
 type Filter struct {
 	Keys            *OffsetMap
 	Now             int64 // wall clock, ms
+	Behind          int64 // ms that Now may have to catch up: a horizon must not have passed when it has
 	DeleteRetention int64 // delete.retention.ms
 	NoPurge         bool  // tombstones and markers stay beyond their time
 	Bound           int64 // of the round: the batch that ends there stays, even empty
@@ -135,7 +136,7 @@ func (f *Filter) records(v batch.View, discard, emptyTxn bool) (batch.View, erro
 	case all && !fresh:
 		return v, nil
 	case fresh:
-		horizon = max(f.Now+min(f.DeleteRetention, clock.Longest.Milliseconds()), 0)
+		horizon = max(f.Now+f.Behind+min(f.DeleteRetention, clock.Longest.Milliseconds()), 0)
 	case !set:
 		horizon = batch.NoHorizon
 	}

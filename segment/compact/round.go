@@ -50,6 +50,7 @@ type Options struct {
 	Plain      bool  // no batch of a transaction lies below FirstDirty
 
 	Now             int64 // wall clock, ms
+	Behind          int64 // see Filter
 	DeleteRetention int64
 	NoPurge         bool // see Filter
 	SegmentBytes    int64
@@ -345,7 +346,7 @@ func (r *Round) beginRewriting() error {
 	r.o.Sources = r.o.Sources[:n]
 	r.groups = Groups(r.o.Sources, r.o.SegmentBytes, r.o.IndexBytes)
 	r.filter = Filter{
-		Keys: r.keys, Now: r.o.Now, DeleteRetention: r.o.DeleteRetention, Bound: r.o.Bound,
+		Keys: r.keys, Now: r.o.Now, Behind: r.o.Behind, DeleteRetention: r.o.DeleteRetention, Bound: r.o.Bound,
 		Producers: r.o.Producers, InflateMost: r.o.InflateMost, NoPurge: r.o.NoPurge,
 		txn: newTransactions(r.survey.Aborted()), plain: r.filter.plain,
 	}
