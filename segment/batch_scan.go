@@ -262,6 +262,9 @@ func (w *batchScan) setChecked(pos, end int64) {
 	}
 }
 
+// ruleMemory is broken by bytes that may be sound: they were stored by a start that had more memory for each core.
+const ruleMemory = "too little memory"
+
 // check holds the batch against its CRC and, where sums are known, the piece that it belongs to
 // against its own: Kafka's CRC leaves out the offset, and where a batch belongs. So a reader of
 // one batch pays for a piece of 64 KiB; the next ones get the rest of it for nothing.
@@ -271,8 +274,12 @@ func (w *batchScan) check(h *batchAt) bool {
 		p = checksum.Piece{Begin: h.pos, End: h.pos + h.size}
 	}
 	h.unit, h.need = p.Begin, p.End
-	if h.pos+h.size > p.End || p.Size() > w.rd.pool.Budget()/2 {
+	if h.pos+h.size > p.End {
 		h.rule = "length"
+		return false
+	}
+	if p.Size() > w.rd.pool.Budget()/2 {
+		h.rule = ruleMemory
 		return false
 	}
 	if h.missing = w.missing(p.Begin, p.End); h.missing >= 0 {

@@ -151,6 +151,90 @@ func TestOldCopyOfTheJournalIsRefused(t *testing.T) {
 	r.stop()
 }
 
+// copyTree copies a directory of the rig's disk.
+func (r *rig) copyTree(from, to string) {
+	r.t.Helper()
+	err := r.fs.MkdirAll(to)
+	for _, name := range r.list(from) {
+		from, to := filepath.Join(from, name), filepath.Join(to, name)
+		if info, _ := r.fs.Stat(from); info.IsDir() {
+			r.copyTree(from, to)
+			continue
+		}
+		b, bad := r.fs.ReadFile(from)
+		err = errors.Join(err, bad, r.fs.WriteFile(to, b))
+	}
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *rig) rename(from, to string) {
+	r.t.Helper()
+	if err := r.fs.Rename(from, to); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// The journal's disk is not mounted after a crash, and a copy from before its time shows in its place.
+func TestOldJournalBelowTheMountIsRefused(t *testing.T) {
+	r := newRig(t, 9)
+	r.topic(1, 1, DefaultConfig())
+	r.o.JournalDir = "/fast"
+	r.open()
+	r.fill(5, 3000) // from then on the files are the same ones
+	r.stop()
+	r.copyTree("/fast", "/below")
+	r.open()
+	r.fill(5, 3000)
+	r.settle()
+	r.crash(false)
+	r.rename("/fast", "/unmounted")
+	r.rename("/below", "/fast")
+	if err := r.openErr(); err == nil || !strings.Contains(err.Error(), "delete /fast/journal.opened") {
+		t.Fatal(err)
+	}
+	if err := r.fs.Remove("/fast/journal.opened"); err != nil {
+		t.Fatal(err)
+	}
+	r.open()
+	r.stop()
+}
+
+// The data directory alone comes from a backup. What the journal has got since must not be replayed one day.
+func TestJournalOfALaterStartIsRefused(t *testing.T) {
+	r := newRig(t, 9)
+	r.topic(1, 1, DefaultConfig())
+	r.o.JournalDir = "/fast"
+	r.open()
+	want := r.fill(5, 3000)
+	r.stop()
+	r.copyTree("/data", "/backup")
+	r.open()
+	r.fill(9, 2000)
+	r.stop()
+	r.rename("/data", "/newer")
+	r.rename("/backup", "/data")
+	if err := r.openErr(); err == nil || !strings.Contains(err.Error(), "delete the files *.journal") {
+		t.Fatal(err)
+	}
+	for _, name := range slices.DeleteFunc(r.list("/fast"), func(n string) bool { return !journal.IsName(n) }) {
+		if err := r.fs.Remove("/fast/" + name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.open()
+	want = append(want, r.fill(2, 1000)...)
+	r.settle()
+	r.crash(false)
+	r.open()
+	l := r.shards[0].list[0]
+	if got := r.readAll(l, 0, l.Marks().End, 1<<20); !bytes.Equal(got, want) {
+		t.Fatalf("%d bytes of %d", len(got), len(want))
+	}
+	r.stop()
+}
+
 // TestLostJournalFile: a journal file that had acknowledged batches and is lost, or cut,
 // is noticed; after a clean stop it does no harm.
 func TestLostJournalFile(t *testing.T) {

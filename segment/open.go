@@ -189,6 +189,7 @@ func (op *opening) run() error {
 		{"journals", d.ReadJournals}, {"their list", d.CheckJournals}, {"further directories", d.CheckFurther},
 		{"logs", op.makeShards}, {"directories", op.placeLogs}, {"replay", op.replayAll},
 		{"files", op.finishLogs}, {"reserve", op.yieldReserve},
+		{"the journals' mark", d.MarkJournals},
 		{"opening", op.markOpened}, {"its copies", d.MarkFurther}, {"journal files", op.journalFiles},
 	}
 	sh := &shared{logDirs: logDirs{dirs: op.o.logDirs(), count: make([]int, len(op.o.logDirs()))}}
@@ -253,7 +254,9 @@ func (op *opening) makeLogs(s *Shard) error {
 			}
 			l := s.Create(tp, t.Name, t.Config)
 			if r := op.dir.Records[l.TP]; r != nil {
-				if rule := s.restore(l, r); rule != "" {
+				if rule := s.restore(l, r); rule == ruleMemory {
+					return s.tooLittleMemory(fmt.Errorf("for the last records of %s", l.dirName()))
+				} else if rule != "" {
 					return manifest.Corrupt(manifest.Dir(op.o.Dir), 0,
 						fmt.Sprintf("%s-%d: %s", t.Name, p, rule))
 				}
@@ -266,6 +269,10 @@ func (op *opening) makeLogs(s *Shard) error {
 			known := op.dir.State.Logs[tp]
 			l.clean.dirty, l.clean.plain, l.clean.purge.End = known.Dirty, known.Plain, known.Purged
 		}
+	}
+	if !s.mem.roomFor(0, true) {
+		op.dir.Note(fmt.Sprintf("the last blocks of its partitions fill the memory of core %d, so producers wait: %s",
+			s.core, moreMemory))
 	}
 	return nil
 }

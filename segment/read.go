@@ -337,7 +337,7 @@ func (rd *reader) scan(r *reading) outcome {
 				break // what is good before damage is served, and half an answer now is better than a whole one later
 			}
 			if h.rule != "" {
-				return rd.damaged(r, p, h.rule)
+				return rd.refuse(r, p, h.rule)
 			}
 			return rd.awaitBytes(r, first, next, p, &h)
 		}
@@ -457,6 +457,16 @@ func (rd *reader) readOn(r *reading, p int64) outcome {
 	rd.queue.Push(r)
 	rd.more = true
 	return readOver
+}
+
+// refuse does not call damage what is only too large: a damaged replica is emptied.
+func (rd *reader) refuse(r *reading, pos int64, rule string) outcome {
+	if rule != ruleMemory {
+		return rd.damaged(r, pos, rule)
+	}
+	rd.complain("a stored batch is larger than half of a core's memory, and cannot be read: "+moreMemory,
+		"file", r.seg.path(partdir.Log), "position", pos, "core_bytes", rd.pool.Budget())
+	return rd.answer(r, protocol.KafkaStorageError)
 }
 
 // damaged says where the bytes are bad, and serves none of them.

@@ -231,8 +231,11 @@ func (r *replayer) makeRoom(n int) error {
 	return nil
 }
 
+const moreMemory = "raise memory.bytes, or use fewer cores, which share it"
+
 func (s *Shard) tooLittleMemory(why error) error {
-	return errors.Join(fmt.Errorf("segment: recovery: %d bytes of memory are too few", s.pool.Budget()), why)
+	return errors.Join(fmt.Errorf("segment: recovery: %d bytes of memory are too few: %s", s.pool.Budget(), moreMemory),
+		why)
 }
 
 // skipUnwritable counts as written what belongs to segments whose files are absent; at last also to sealed ones that

@@ -87,7 +87,7 @@ func (l *Log) restoreTail(part []byte) (rule string) {
 		return "tail"
 	}
 	if !l.mem.roomFor(int64(len(part)), false) {
-		return "tail: too little memory for it"
+		return ruleMemory
 	}
 	for _, g := range l.segs[first:] {
 		if g.written%block != 0 {

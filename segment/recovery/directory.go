@@ -52,6 +52,8 @@ type Directory struct {
 	Removed     []string // directories of deleted topics
 	Quarantined []string // directories moved to quarantine/
 
+	journalsOpened uint64 // what journalOpenedFile says
+
 	seen   uint64 // the last opening that left anything behind
 	relied uint64 // generation of the manifest that checkpoints rely on
 	replay map[journal.ID]uint64

@@ -15,7 +15,8 @@ import (
 )
 
 // ReadJournals scans all journal files, a few at a time. After a clean stop nothing
-// in them is needed.
+// in them is needed, and they are refused if a copy of the data directory has used them since: a later start would take
+// those commits for its own.
 func (d *Directory) ReadJournals() error {
 	dir := d.o.Journals
 	names, err := d.o.FS.List(dir)
@@ -30,10 +31,12 @@ func (d *Directory) ReadJournals() error {
 			}
 		}
 	}
+	d.journalsOpened = d.opened(filepath.Join(dir, journalOpenedFile))
+	later := d.journalsOpened > d.seen // or a start has ended before the manifest had it
 	d.o.Progress.Of(int64(len(d.Journals)))
 	err = parallel.Do(len(d.Journals), d.o.Workers(4), func(i int) error {
 		defer d.o.Progress.Add(1)
-		f, err := journal.Scan(d.o.FS, d.Journals[i].Name, d.o.ID, d.Clean)
+		f, err := journal.Scan(d.o.FS, d.Journals[i].Name, d.o.ID, d.Clean && !later)
 		if errors.Is(err, syscall.EISDIR) { // whether one is missing, the list says
 			d.Note("a directory has a journal file's name, and is left alone: " + d.Journals[i].Name)
 			d.Journals[i] = nil
@@ -53,6 +56,9 @@ func (d *Directory) ReadJournals() error {
 		return err
 	}
 	d.Journals = slices.DeleteFunc(d.Journals, func(f *journal.File) bool { return f == nil })
+	if d.Clean && later && d.lastInJournals() > d.seen {
+		return d.otherMoment("To give up what is newer, delete the files *.journal there")
+	}
 	for _, f := range d.Journals {
 		for _, c := range f.Commits {
 			d.seen = max(d.seen, c.Journal.OpenEpoch())
@@ -80,13 +86,17 @@ func (d *Directory) CheckJournals() error {
 		was = journal.Dir(d.o.Dir)
 	}
 	usable := func(f *journal.File) bool { return !f.Unusable }
-	if len(d.State.Journals) > 0 && !slices.ContainsFunc(d.Journals, usable) {
+	givenUp := d.Clean && d.journalsOpened > d.seen // on the advice of ReadJournals
+	if len(d.State.Journals) > 0 && !givenUp && !slices.ContainsFunc(d.Journals, usable) {
 		return fmt.Errorf("segment: %s has no journal file of %s; they were in %s (journal.dir)",
 			d.o.Journals, d.o.Dir, was)
 	}
 	if !d.Clean && was != filepath.Clean(d.o.Journals) && d.neededIn(was) > d.needed(d.Journals...) {
 		return fmt.Errorf("segment: %s has an old copy of the journal files; newer ones are in %s (journal.dir)",
 			d.o.Journals, was)
+	}
+	if !d.Clean && d.journalsOpened > 0 && max(d.journalsOpened, d.lastInJournals()) < d.seen {
+		return d.otherMoment("To give up what they lack, delete " + filepath.Join(d.o.Journals, journalOpenedFile))
 	}
 	for _, n := range d.State.Journals {
 		bad := manifest.Corrupt(journal.Name(d.o.Journals, n), 0, "missing")
