@@ -266,6 +266,11 @@ func (in *input) took(n int) {
 	in.filled = in.to == len(in.buf.Mem)
 }
 
+func (s *Set) messageMost() int64 { return s.o.Pool.Budget() / 3 }
+
+// PayloadMost is the largest payload, in bytes, that a link is sure to take beside a KiB of fields.
+func (s *Set) PayloadMost() int64 { return s.messageMost() - headerSize - 1<<10 }
+
 // deliver hands on the messages that are whole, and receives more.
 //
 //hot:noalloc
@@ -281,7 +286,7 @@ func (l *Link) deliver() {
 		head := headerSize + int(le.Uint32(b[4:]))
 		size := head + int(le.Uint32(b[8:]))
 		switch {
-		case int64(size) > l.set.o.Pool.Budget()/3:
+		case int64(size) > l.set.messageMost():
 			l.Fail("a message is too large for memory.bytes")
 		case len(b) < size:
 			if !l.receive(size) {

@@ -61,6 +61,9 @@ const (
 // fullPause is how long a follower without room does not ask.
 const fullPause = time.Second
 
+// largePause is the same before a batch that it cannot take. Retention or compaction may remove that.
+const largePause = 30 * time.Second
+
 // ask has an idle replica ask its leader, if it can.
 func (s *Set) ask(r *Replica) {
 	if r.leads || r.follow.state != idle {
@@ -93,6 +96,7 @@ func (s *Set) ask(r *Replica) {
 	f.state, f.stream, f.number = asking, s.source(leader.ID, core), s.wants
 	f.stream.replicas[f.number] = r
 	m := want{number: f.number, of: l.TP, epoch: p.LeaderEpoch, brokerEpoch: s.o.Self.Epoch, Want: r.Rules().Want()}
+	m.most = s.o.Links.PayloadMost()
 	if r.health.damaged {
 		m.Want = replication.Want{LastEpoch: -1} // none of what it has counts
 	}
@@ -175,8 +179,20 @@ func (o *source) Message(kind uint8, c *peer.Codec, payload []byte) bool {
 		if m.fields(c); c.OK() && o.replicas[m.number] != nil && o.replicas[m.number].follow.stream != nil {
 			o.set.answered(o.replicas[m.number], &m)
 		}
+	case kindTooLarge:
+		var number uint64
+		if peer.Int(c, &number); c.OK() && o.replicas[number] != nil {
+			o.set.tooLarge(o.replicas[number])
+		}
 	}
 	return true
+}
+
+func (s *Set) tooLarge(r *Replica) {
+	s.say(s.o.Log.Error, "a replica cannot follow, for a batch is too large: raise memory.bytes, or use fewer cores", r,
+		"offset", r.Log.Marks().End, "most_bytes", s.o.Links.PayloadMost())
+	s.unfollow(r, true)
+	r.follow.retry = s.now.Mono.Add(largePause)
 }
 
 func (s *Set) answered(r *Replica, m *answer) {

@@ -257,7 +257,7 @@ func (f *feed) push() (more bool) {
 		s.core.Read(f.of, f.next, end, most, among, func(r segment.Result) { f.read(r, end, purge) })
 	default:
 		f.send(s.extents, end)
-		return f.next < end
+		return f.of != nil && f.next < end
 	}
 	return false
 }
@@ -273,8 +273,9 @@ func (f *feed) read(got segment.Result, limit int64, before compact.Purge) {
 		segment.Release(s.o.Pool, got.Extents)
 		f.enqueue()
 	case got.Code == protocol.None:
-		f.send(got.Extents, limit)
-		f.enqueue()
+		if f.send(got.Extents, limit); f.of != nil {
+			f.enqueue()
+		}
 	} // else the next review tries again
 }
 
@@ -297,6 +298,12 @@ func (f *feed) send(batches []segment.Extent, limit int64) {
 	size, ok := m.sumUp(batches, &k.set.header)
 	if !ok { // the next read finds out what is wrong
 		segment.Release(k.set.o.Pool, batches)
+		return
+	}
+	if f.want.most > 0 && int64(size) > f.want.most { // it would end the link, and with it all other partitions
+		segment.Release(k.set.o.Pool, batches)
+		tell(k.link, kindTooLarge, int64(f.want.number))
+		f.end(true)
 		return
 	}
 	if m.counted = m.to > f.to || m.start > f.start; m.counted {

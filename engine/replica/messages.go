@@ -20,6 +20,7 @@ const (
 	kindAnswer
 	kindRecords
 	kindStart
+	kindTooLarge // a want is over, for its next batch is larger than want.most
 )
 
 type want struct {
@@ -28,6 +29,7 @@ type want struct {
 	epoch       int32 // of the leader
 	brokerEpoch int64 // of the follower
 	replication.Want
+	most int64 // bytes of batches that the follower takes in one message. 0: an older build, which does not say
 }
 
 func (m *want) fields(c *peer.Codec) {
@@ -38,6 +40,9 @@ func (m *want) fields(c *peer.Codec) {
 	peer.Int(c, &m.Next)
 	peer.Int(c, &m.LastEpoch)
 	peer.Int(c, &m.Committed)
+	if c.More() {
+		peer.Int(c, &m.most)
+	}
 }
 
 type stop struct {
