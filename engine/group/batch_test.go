@@ -170,6 +170,22 @@ func TestRefusedExpiryWaits(t *testing.T) {
 	}
 }
 
+// The group becomes empty while the clock of a machine that has just started says 1970.
+func TestOffsetsOutlastAClockThatIsBehind(t *testing.T) {
+	s := newStage(t, Defaults())
+	for _, line := range []string{"join a v=3", "tick 3s", "sync a v=3 assign=a:x", "commit a at=t-0:1"} {
+		s.run(line)
+	}
+	wall := s.now.Wall
+	s.now.Wall = 1000
+	s.run("leave a")
+	s.now.Wall = wall
+	s.run("tick 3h")
+	if s.run("offsets"); s.lines[len(s.lines)-1] != "offsets of g: t-0@1" {
+		t.Error(s.lines)
+	}
+}
+
 // A group whose classic form does not fit a batch stays a consumer group, and its last native member can leave.
 func TestDowngradeThatDoesNotFit(t *testing.T) {
 	s, _ := small(t)

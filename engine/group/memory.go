@@ -59,8 +59,10 @@ func (g *group) weigh(m *member) {
 // spare says whether so many bytes more may be held, for a new group or one that is there.
 func (c *Coordinator) spare(n int, isNew bool) bool {
 	most := c.o.Memory
-	if isNew {
+	if c.loaded = min(c.loaded, c.bytes); isNew {
 		most -= most / reserve
+	} else { // what a higher limit has let in must not shut out those that are there
+		most = max(most, c.loaded+most/reserve)
 	}
 	if n <= 0 || c.bytes+n <= most {
 		return true

@@ -175,3 +175,19 @@ func TestNoCreditForRepetition(t *testing.T) {
 		t.Errorf("%d bytes of %d are held", s.c.bytes, s.c.o.Memory)
 	}
 }
+
+// A start has less memory than the one that let the groups in.
+func TestLoadedBeyondTheLimit(t *testing.T) {
+	s := newStage(t, Defaults())
+	for i := range 100 {
+		s.run(fmt.Sprintf("commit group=g%d at=t-0:1 metadata=2000", i))
+	}
+	s.o.Memory = 100_000
+	s.run("restart")
+	for group, want := range map[string]string{"g1": "NONE", "new": "GROUP_MAX_SIZE_REACHED"} {
+		s.lines = nil
+		if s.run("commit at=t-1:1 group=" + group); s.lines[len(s.lines)-1] != "commit: t-1="+want {
+			t.Error(group, s.lines)
+		}
+	}
+}

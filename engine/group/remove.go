@@ -294,7 +294,7 @@ func (g *group) expireOffsets(r *removal) (all bool) {
 		}
 		from := s.at
 		if g.protocolType != "" && g.state == Empty && g.since >= 0 {
-			from = g.since
+			from = max(g.since, s.at) // the clock may have been behind when the group became empty
 		}
 		old := now-from >= retention
 		if s.deadline >= 0 {

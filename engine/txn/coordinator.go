@@ -30,6 +30,7 @@ type Coordinator struct {
 	waiting    queue.Queue[*waiter]
 	ids        producerIDs
 	bytes      int           // held by transactions and by batches on their way, by estimate
+	loaded     int           // bytes after the last load, or the least since
 	seldom     logbuf.Seldom // of the log
 	ended      [endCount]uint64
 	skipped    uint64

@@ -42,8 +42,10 @@ func (c *Coordinator) weigh(t *transaction) {
 // spare says whether so many bytes more may be held, for a new id or one that is there.
 func (c *Coordinator) spare(n int, isNew bool) bool {
 	most := c.o.Memory
-	if isNew {
+	if c.loaded = min(c.loaded, c.bytes); isNew {
 		most -= most / reserve
+	} else { // what a higher limit has let in must not shut out those that are there
+		most = max(most, c.loaded+most/reserve)
 	}
 	if c.bytes+n <= most {
 		return true

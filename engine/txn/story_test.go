@@ -525,6 +525,23 @@ func TestMemory(t *testing.T) {
 	s.check()
 }
 
+// A start has less memory than the one that let the ids in.
+func TestLoadedBeyondTheLimit(t *testing.T) {
+	s := newStage(t, Defaults())
+	as := s.init("x")
+	for i := range 100 {
+		s.init(fmt.Sprint("id", i))
+	}
+	s.o.Memory = 20_000
+	s.start()
+	if got := s.add("x", as, "t", 0, 1); got != "NONE" {
+		t.Error("an id that was there:", got)
+	}
+	if got := codeOf(s.initAs(5, "new", nobody, second)); got != "COORDINATOR_NOT_AVAILABLE" {
+		t.Error("a new one:", got)
+	}
+}
+
 // TestUnload: what was on its way when a partition was given up is answered when that is decided, and
 // what comes of it is the next coordinator's.
 func TestUnload(t *testing.T) {
