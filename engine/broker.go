@@ -26,6 +26,7 @@ import (
 	"millrace/protocol"
 	"millrace/raftmeta"
 	"millrace/segment"
+	"millrace/segment/journal"
 )
 
 // Broker is a running broker: its cores, its storage and its place in the quorum.
@@ -112,15 +113,22 @@ func (b *Broker) introduce() {
 
 func (b *Broker) openDir() error {
 	for _, dir := range b.cfg.dirs() {
-		if err := b.cfg.FS.MkdirAll(dir); err != nil {
-			return fmt.Errorf("engine: data directory: %w", err)
+		if err := b.lock("data directory", dir, "lock"); err != nil {
+			return err
 		}
-		unlock, err := b.cfg.FS.Lock(filepath.Join(dir, "lock"))
-		if err != nil {
-			return fmt.Errorf("engine: data directory %s: %w", dir, err)
-		}
-		b.unlock = append(b.unlock, unlock)
 	}
+	return nil
+}
+
+func (b *Broker) lock(what, dir, name string) error {
+	if err := b.cfg.FS.MkdirAll(dir); err != nil {
+		return fmt.Errorf("engine: %s: %w", what, err)
+	}
+	unlock, err := b.cfg.FS.Lock(filepath.Join(dir, name))
+	if err != nil {
+		return fmt.Errorf("engine: %s %s: %w", what, dir, err)
+	}
+	b.unlock = append(b.unlock, unlock)
 	return nil
 }
 
@@ -174,6 +182,9 @@ func (b *Broker) openStorage() error {
 	if err == nil {
 		err = b.noteEmptied()
 	}
+	if err == nil { // a copy of the data directory may run with the same journal.dir
+		err = b.lock("journal.dir", cmp.Or(b.cfg.JournalDir, journal.Dir(b.cfg.DataDir)), "journal.lock")
+	}
 	if err != nil {
 		return err
 	}
@@ -195,6 +206,12 @@ func (b *Broker) openStorage() error {
 	}
 	b.mayHaveLost = (b.cfg.Durability == segment.Write || wasWrite != "") && !rep.Clean && rep.Logs > 0
 	b.report(rep)
+	if b.others != nil && rep.Clean && wasWrite != "" && wasWrite != exposedLost {
+		// If this start ends before it registers, the next one cannot tell that the last stop was clean.
+		if err := b.cfg.FS.Remove(filepath.Join(b.cfg.DataDir, exposedFile)); err != nil {
+			return fmt.Errorf("engine: %w", err)
+		}
+	}
 	known := func(id protocol.TopicID) bool { return b.quorum.Image().TopicByID(id) != nil }
 	return coord.ForgetDeleted(b.cfg.FS, b.cfg.DataDir, known, b.cfg.Log)
 }

@@ -103,6 +103,9 @@ func TestSecondBrokerRefused(t *testing.T) {
 	if _, err := Try(t, p.Dir); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Fatalf("second broker: %v", err)
 	}
+	if _, err := Try(t, "", "--set", "journal.dir="+p.Dir+"/journal"); err == nil || !strings.Contains(err.Error(), "in use") {
+		t.Fatalf("another with the same journal.dir: %v", err)
+	}
 	must(t, client(t, p).Ping(within(t, 10*time.Second)))
 }
 

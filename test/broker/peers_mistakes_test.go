@@ -2,11 +2,17 @@ package broker
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A broker that once was alone would be its own quorum's leader, and serve beside its peers.
@@ -47,5 +53,50 @@ func TestDrainThatCannotEndSaysWhy(t *testing.T) {
 	rest, _ := io.ReadAll(said)
 	if drain.Wait() == nil || !strings.Contains(string(rest), "cancelled") {
 		t.Errorf("it ends well, or with: %s", rest)
+	}
+}
+
+// A follower with little memory cannot take a batch of one topic. It says so, and goes on with the other.
+func TestBatchTooLargeForOneFollower(t *testing.T) {
+	c := planTrio(t)
+	small := c.Nodes[2]
+	c.Nodes[0].Args, small.Args = []string{"--cores", "1"}, []string{"--cores", "1", "--set", "memory.bytes=67108864"}
+	c.start()
+	w := newCluster(t, c.Nodes[0].Addr, kgo.ProducerBatchMaxBytes(30<<20), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	req := kmsg.NewPtrCreateTopicsRequest()
+	for name, least := range map[string]string{"large": "2", "plain": "3"} {
+		req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1,
+			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2, 3}}},
+			Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: &least},
+				{Name: "max.message.bytes", Value: kmsg.StringPtr("31457280")}}})
+	}
+	_, err := req.RequestWith(t.Context(), w.cl)
+	must(t, err)
+	must(t, w.cl.ProduceSync(within(t, time.Minute), &kgo.Record{Topic: "large", Value: make([]byte, 24<<20)}).FirstErr())
+	w.produce("plain", 0, 10, 100)
+	await(t, "word of it", func() bool { return strings.Contains(small.Log(), "a batch is too large") })
+	if strings.Contains(small.Log(), "a message is too large") {
+		t.Error("the link has ended")
+	}
+}
+
+// The first start after a clean stop and a reboot fails behind the opening of storage.
+func TestFailedStartKeepsTheCleanStop(t *testing.T) {
+	c := planTrio(t)
+	c.Settings["durability"] = "write"
+	check := c.start().written("-r 3")
+	must(t, c.Stop())
+	n := c.Nodes[0]
+	must(t, os.WriteFile(filepath.Join(n.Data, "exposed"), []byte("an earlier boot"), 0o600))
+	obstacle := filepath.Join(n.Data, "groups")
+	must(t, errors.Join(os.RemoveAll(obstacle), os.WriteFile(obstacle, nil, 0o600)))
+	for _, n := range c.Nodes {
+		must(t, c.Launch(t.Context(), n))
+	}
+	await(t, "its end", func() bool { return !n.Runs() })
+	must(t, os.Remove(obstacle))
+	c.start()
+	if check(); strings.Contains(n.Log(), "may be lost") {
+		t.Error("it counts as one that has lost records")
 	}
 }
