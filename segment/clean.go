@@ -74,7 +74,10 @@ func (s *Shard) ConfigureCleaner(cfg CleanerConfig) {
 	if s.clean.cfg == cfg {
 		return
 	}
-	s.clean.cfg = cfg
+	s.clean.cfg, s.clean.asked, s.clean.full = cfg, 0, 0 // pauses by the old settings may be hours
+	if t := s.clean.now; t != nil {
+		t.at = 0
+	}
 	s.retention.soon = true
 }
 
@@ -92,7 +95,7 @@ func (s *Shard) judge(l *Log, all bool) compact.State {
 			break
 		}
 		c.segs = append(c.segs, compact.Segment{
-			Base: g.base, End: g.end, Size: g.size, First: g.firstMax, MaxTime: g.newest(s.retention.wall)})
+			Base: g.base, End: g.end, Size: g.size, First: g.firstMax, MaxTime: g.newest(s.now.Wall)})
 	}
 	if len(c.segs) == 0 {
 		return compact.State{}

@@ -19,7 +19,7 @@ func (s *Shard) beginSwap(t *cleaning, g *compact.Group) {
 	l := t.log
 	sources := t.segs[g.From:g.To]
 	gone := slices.ContainsFunc(sources, func(x *seg) bool { return x.gone })
-	if gone || l.left() || s.draining {
+	if gone || l.left() || s.draining || !l.cfg.Compact {
 		gen, base, place := t.out.Generation(), g.Base, t.place
 		s.job(jobClose, nil, func() any { return place.Discard(base, gen) })
 		t.stop = true // the next round begins with what is left

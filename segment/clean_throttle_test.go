@@ -114,6 +114,52 @@ func TestCleanerGivesWay(t *testing.T) {
 	w.stop()
 }
 
+// An operator has set cleanup.policy=compact by mistake, and takes it back after so many steps of the round.
+func TestCompactionIsTakenBack(t *testing.T) {
+	for steps := range 12 {
+		cfg := DefaultCleaner()
+		cfg.BackoffMillis = 100
+		w := cleanOne(t, cfg)
+		s, l := w.shards[0], w.log(w.keys[0])
+		s.ConfigureCleaner(cfg)
+		for n := 0; n <= steps; w.turn() {
+			w.now.Mono += 49e6
+			if w.perform(len(w.waiting)); s.clean.now != nil || n > 0 {
+				n++
+			}
+		}
+		allowed, back := s.Stats().Cleaner.Swaps, l.Config()
+		if t := s.clean.now; t != nil && t.state == cleanCommitting {
+			allowed++
+		}
+		back.Compact = false
+		s.Configure(l, back)
+		if w.rest(); s.Stats().Cleaner.Swaps > allowed {
+			t.Errorf("after %d steps: %d swaps, not %d", steps, s.Stats().Cleaner.Swaps, allowed)
+		}
+		w.stop()
+	}
+}
+
+func TestCleanerGoesOnAfterAMistakenRate(t *testing.T) {
+	cfg := DefaultCleaner()
+	cfg.BackoffMillis = 100
+	w := cleanOne(t, cfg)
+	for _, rate := range []float64{0, 1e9} {
+		cfg.BytesPerSecond = rate
+		w.shards[0].ConfigureCleaner(cfg)
+		for range 200 {
+			w.now.Mono += 49e6
+			w.turn()
+			w.perform(len(w.waiting))
+		}
+		if runs := w.shards[0].Stats().Cleaner.Runs; (runs > 0) != (rate > 0) {
+			t.Errorf("%d rounds at %g bytes a second", runs, rate)
+		}
+	}
+	w.stop()
+}
+
 // TestCleanerOff: log.cleaner.enable=false leaves everything as it is.
 func TestCleanerOff(t *testing.T) {
 	cfg := DefaultCleaner()

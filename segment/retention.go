@@ -119,8 +119,8 @@ func (s *Shard) enforceRetention(l *Log) {
 		if g.end > l.marks.High || g.size == 0 && !g.sealed() {
 			break
 		}
-		old := byAge && now-g.newest(now) > l.cfg.RetentionMillis
-		if l.cfg.RetentionMillis >= 0 && g.maxTime() > now+clock.Slack {
+		old := byAge && now-g.newest(s.now.Wall) > l.cfg.RetentionMillis
+		if l.cfg.RetentionMillis >= 0 && g.maxTime() > s.now.Wall+clock.Slack {
 			s.warnFuture(l, g)
 		}
 		big := l.cfg.RetentionBytes >= 0 && left-g.size >= l.cfg.RetentionBytes

@@ -116,7 +116,7 @@ type logClean struct {
 }
 
 // newest is the time retention counts from: that of the records, or of writing when
-// they have none.
+// they have none. now is the broker's own clock: it may be kept.
 func (g *seg) newest(now int64) int64 {
 	if ts := g.maxTime(); ts >= 0 {
 		return ts

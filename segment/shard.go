@@ -340,8 +340,12 @@ func (s *Shard) enter(l *Log) {
 	s.stats.Logs++
 }
 
-// Configure changes what storage obeys, from the next append on.
+// Configure changes what storage obeys, from the next append on. A log that is no longer to be compacted loses nothing
+// more to a round that has begun.
 func (s *Shard) Configure(l *Log, cfg LogConfig) {
+	if t := s.clean.now; t != nil && t.log == l && !cfg.Compact {
+		t.stop = true
+	}
 	l.cfg = cfg
 	s.retention.soon = true
 }
