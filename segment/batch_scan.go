@@ -274,11 +274,10 @@ func (w *batchScan) check(h *batchAt) bool {
 		p = checksum.Piece{Begin: h.pos, End: h.pos + h.size}
 	}
 	h.unit, h.need = p.Begin, p.End
-	if h.pos+h.size > p.End {
+	if large := p.Size() > w.rd.pool.Budget()/2; h.pos+h.size > p.End || large && !known {
 		h.rule = "length"
 		return false
-	}
-	if p.Size() > w.rd.pool.Budget()/2 {
+	} else if large { // and the sums bear its length out
 		h.rule = ruleMemory
 		return false
 	}

@@ -6,8 +6,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
+	"millrace/internal/vfs"
 	"millrace/segment/journal"
 	"millrace/segment/manifest"
 )
@@ -223,6 +225,16 @@ func TestJournalOfALaterStartIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	for skip, err := 0, errors.New(""); err != nil; skip++ { // and wherever the next start ends
+		faults := vfs.Faulty(r.fs)
+		faults.Add(&vfs.Rule{Skip: skip, Err: syscall.EIO})
+		if r.use = faults; skip > 1000 {
+			t.Fatal(err)
+		}
+		err = r.openErr()
+	}
+	r.use = r.fs
+	r.crash(false)
 	r.open()
 	want = append(want, r.fill(2, 1000)...)
 	r.settle()

@@ -86,8 +86,10 @@ func (d *Directory) CheckJournals() error {
 		was = journal.Dir(d.o.Dir)
 	}
 	usable := func(f *journal.File) bool { return !f.Unusable }
-	givenUp := d.Clean && d.journalsOpened > d.seen // on the advice of ReadJournals
-	if len(d.State.Journals) > 0 && !givenUp && !slices.ContainsFunc(d.Journals, usable) {
+	if len(d.State.Journals) > 0 && !slices.ContainsFunc(d.Journals, usable) {
+		if d.Clean && d.journalsOpened > d.seen { // they were given up, as ReadJournals advises
+			return d.makeJournal()
+		}
 		return fmt.Errorf("segment: %s has no journal file of %s; they were in %s (journal.dir)",
 			d.o.Journals, d.o.Dir, was)
 	}
@@ -113,6 +115,16 @@ func (d *Directory) CheckJournals() error {
 		d.Notes = append(d.Notes, bad.Error()+": nothing of it is needed after a clean stop")
 	}
 	return nil
+}
+
+// makeJournal makes an empty file, as if of the last opening: should this one end early, the next needs one.
+func (d *Directory) makeJournal() error {
+	o := journal.Options{FS: d.o.FS, Dir: d.o.Journals, Directory: d.o.ID, ID: manifest.NewJournalID(d.seen, 0)}
+	if err := journal.MakeFile(o, journal.FirstFile); err != nil {
+		return err
+	}
+	d.Journals = nil
+	return d.ReadJournals()
 }
 
 // neededIn counts what a start would replay of the listed files in another directory, as far as they are still there.

@@ -29,7 +29,7 @@ const ofSegments = "segment"
 // kindOf sorts the files of a data directory.
 func kindOf(name string) string {
 	switch dir, base := filepath.Split(name); {
-	case name == "lock":
+	case name == "lock", base == "journal.lock", base == "journal.opened": // guards, which hold nothing
 		return ""
 	case strings.HasPrefix(name, "raft"):
 		return "raft"
