@@ -206,6 +206,11 @@ func (r *Resolver) validate(m *raftmeta.Image, res raftmeta.Resource,
 				return bad(protocol.InvalidConfig, name+" is set for a topic or for all brokers, not for one.")
 			}
 		}
+		// The brokers' files would show in its place, and not be in force.
+		if _, was := m.Configs(res).Get(raftmeta.MinInSync); was && r.Clustered && res.Name == "" &&
+			values[raftmeta.MinInSync] == "" {
+			return bad(protocol.InvalidConfig, "The cluster's "+raftmeta.MinInSync+" can be changed, but not removed.")
+		}
 		// What else is set was judged when it was set.
 		it := ValidateBroker(touched)
 		if it.Code == protocol.None {

@@ -100,3 +100,11 @@ func TestFailedStartKeepsTheCleanStop(t *testing.T) {
 		t.Error("it counts as one that has lost records")
 	}
 }
+
+// The brokers' own setting would be shown in its place, while 1 is in force. Kafka refuses it, too.
+func TestMinimumOfTheClusterStays(t *testing.T) {
+	c := planTrio(t)
+	c.Settings["min.insync.replicas"] = "2"
+	c.start().do("config set broker default min.insync.replicas=3")
+	c.refuses("config delete broker default min.insync.replicas", "not removed")
+}
