@@ -61,8 +61,8 @@ func (c *Coordinator) spare(n int, isNew bool) bool {
 	most := c.o.Memory
 	if c.loaded = min(c.loaded, c.bytes); isNew {
 		most -= most / reserve
-	} else { // what a higher limit has let in must not shut out those that are there
-		most = max(most, c.loaded+most/reserve)
+	} else if c.loaded > most { // what a higher limit has let in must not shut out those that are there
+		most = c.loaded + most/reserve
 	}
 	if n <= 0 || c.bytes+n <= most {
 		return true
