@@ -120,6 +120,16 @@ func (b *Broker) openDir() error {
 	return nil
 }
 
+// lockJournals keeps out a copy of the data directory with the same journal.dir. A full disk must not end the start.
+func (b *Broker) lockJournals() error {
+	err := b.lock("journal.dir", cmp.Or(b.cfg.JournalDir, journal.Dir(b.cfg.DataDir)), "journal.lock")
+	if vfs.NoSpace(err) {
+		b.cfg.Log.Warn("the journal's directory is not locked", "err", err)
+		return nil
+	}
+	return err
+}
+
 func (b *Broker) lock(what, dir, name string) error {
 	if err := b.cfg.FS.MkdirAll(dir); err != nil {
 		return fmt.Errorf("engine: %s: %w", what, err)
@@ -182,8 +192,8 @@ func (b *Broker) openStorage() error {
 	if err == nil {
 		err = b.noteEmptied()
 	}
-	if err == nil { // a copy of the data directory may run with the same journal.dir
-		err = b.lock("journal.dir", cmp.Or(b.cfg.JournalDir, journal.Dir(b.cfg.DataDir)), "journal.lock")
+	if err == nil {
+		err = b.lockJournals()
 	}
 	if err != nil {
 		return err
@@ -208,7 +218,8 @@ func (b *Broker) openStorage() error {
 	b.report(rep)
 	if b.others != nil && rep.Clean && wasWrite != "" && wasWrite != exposedLost {
 		// If this start ends before it registers, the next one cannot tell that the last stop was clean.
-		if err := b.cfg.FS.Remove(filepath.Join(b.cfg.DataDir, exposedFile)); err != nil {
+		err := b.cfg.FS.Remove(filepath.Join(b.cfg.DataDir, exposedFile))
+		if err = cmp.Or(err, b.cfg.FS.SyncDir(b.cfg.DataDir)); err != nil {
 			return fmt.Errorf("engine: %w", err)
 		}
 	}
