@@ -169,6 +169,9 @@ func (c *Core) beginStates(name string, b *shares.Begin, then func(c *Core, code
 		start, chosen := b.Starts[shares.Place{Topic: k.Topic, Partition: k.Partition}]
 		s := &stateCall{api: protocol.InitializeShareGroupState, key: k, keep: !chosen}
 		s.state.StateEpoch, s.state.StartOffset = b.Epoch, start
+		if had := b.Had[k.Topic]; had > 0 && k.Partition >= had {
+			s.state.StartOffset = fromFirstRecord
+		}
 		return s
 	}, func(resp kmsg.Response) protocol.Code {
 		return protocol.Code(resp.(*kmsg.InitializeShareGroupStateResponse).Topics[0].Partitions[0].ErrorCode)

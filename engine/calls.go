@@ -200,10 +200,14 @@ func (s *stateCall) serve(c *Core, done func()) {
 	})
 }
 
+// fromFirstRecord is the start offset of a call with keep whose new state begins at 0. With any other it begins where
+// the group's config says.
+const fromFirstRecord = -2
+
 func (s *stateCall) ask(r *state.Coordinator, now clock.Now, tok coord.Token, out *coord.Effects) {
 	switch p := &s.state; {
 	case s.keep:
-		r.Ensure(now, tok, s.key, p.StateEpoch, out)
+		r.Ensure(now, tok, s.key, p.StateEpoch, p.StartOffset == fromFirstRecord, out)
 	case s.api == protocol.InitializeShareGroupState:
 		r.Initialize(now, tok, s.key, p.StateEpoch, p.StartOffset, out)
 	case s.api == protocol.ReadShareGroupState:

@@ -117,7 +117,7 @@ func logConfig(name string, t *configdef.TopicConfig) segment.LogConfig {
 	if t.CleanupCompact { // else what is old could not be compacted in time
 		millis = min(millis, max(t.MaxCompactionLagMs, 1))
 	}
-	return segment.LogConfig{
+	cfg := segment.LogConfig{
 		SegmentBytes:    int64(t.SegmentBytes),
 		SegmentMillis:   millis,
 		SegmentJitter:   t.SegmentJitterMs,
@@ -135,4 +135,8 @@ func logConfig(name string, t *configdef.TopicConfig) segment.LogConfig {
 
 		OfConsumers: name == admin.OffsetsTopic || name == admin.SharesTopic,
 	}
+	if name == admin.SharesTopic { // every write counts until its coordinator cuts the log, whatever the defaults are
+		cfg.RetentionBytes, cfg.RetentionMillis, cfg.Compact = -1, -1, false
+	}
+	return cfg
 }

@@ -8,12 +8,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/engine/admin"
 	shares "millrace/engine/group/share"
 	"millrace/engine/share"
 	"millrace/engine/share/state"
 	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/raftmeta"
+	"millrace/raftmeta/configdef"
 )
 
 // shareClient is a member of a share group, with a connection of its own.
@@ -373,4 +375,34 @@ func TestShareGroupOfADeletedTopicIsDeleted(t *testing.T) {
 	r.ask(a.fd, &kmsg.DeleteTopicsRequest{Version: 4, TopicNames: []string{"t"}})
 	resp := r.ask(a.fd, &kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{"g"}}).(*kmsg.DeleteGroupsResponse)
 	a.wants("NONE", codeOnly(protocol.Code(resp.Groups[0].ErrorCode)))
+}
+
+// Records come to a new partition before any member has heard of it.
+func TestShareGroupReadsAddedPartitionsWhole(t *testing.T) {
+	r := newRig(t, 1)
+	topic := r.create("t", 1)
+	a, epoch := newShareClient(r, 0, "a", topic), int32(0)
+	live := func() {
+		for range 5 {
+			if resp := a.beat(epoch, "t"); resp.ErrorCode == 0 {
+				epoch = resp.MemberEpoch
+			}
+			r.elapse(2 * time.Second)
+		}
+	}
+	r.ask(a.fd, produceRequest("t", 0, records(3, "v")))
+	live()
+	r.quorum.Propose(raftmeta.AddPartitions{Topics: []raftmeta.MorePartitions{
+		{Topic: topic, From: 1, Replicas: [][]protocol.NodeID{{r.cores[0].cfg.NodeID}}}}}, func(raftmeta.Outcome, error) {})
+	r.run()
+	r.ask(a.fd, produceRequest("t", 1, records(5, "v")))
+	live()
+	a.wants("1: 0-4 1", a.told(a.ask(a.fd, a.request(0, 0, 1))))
+}
+
+func TestDefaultsLeaveShareStatesAlone(t *testing.T) {
+	c := logConfig(admin.SharesTopic, &configdef.TopicConfig{CleanupDelete: true, CleanupCompact: true})
+	if c.RetentionBytes >= 0 || c.RetentionMillis >= 0 || c.Compact {
+		t.Errorf("%+v", c)
+	}
 }

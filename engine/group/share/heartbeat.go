@@ -55,6 +55,9 @@ type Begin struct {
 	Epoch  int32 // of the states
 	Topics []record.Named
 	Starts map[Place]int64 // where they begin; not there: where the group's config says
+	// Had is how many partitions a topic had when this coordinator last saw a state of each; 0: never. Further ones
+	// begin at their first record, which may be older than any fetch (KAFKA-20742).
+	Had map[protocol.TopicID]int32
 }
 
 // Place is a partition.

@@ -88,10 +88,14 @@ func (g *Group) begin(t *group.Turn) *Begin {
 	g.forget(t)
 	now := g.known()
 	var more []record.Named
+	initialized, had := byTopic(now.Initialized), map[protocol.TopicID]int32{}
 	for _, name := range g.subscribed() {
 		id, count, ok := g.o.Topics.ByName(name)
 		if !ok {
 			continue
+		}
+		if had[id] = g.had[id]; len(initialized[id]) >= int(count) {
+			had[id] = count
 		}
 		all := record.Named{Topic: id, Name: name}
 		for n := range count {
@@ -99,6 +103,7 @@ func (g *Group) begin(t *group.Turn) *Begin {
 		}
 		more = append(more, all)
 	}
+	g.had = had
 	lately := slices.DeleteFunc(slices.Clone(now.Initializing), func(n record.Named) bool {
 		at, begun := g.begun[n.Topic]
 		return !begun || !clock.Within(t.Now.Wall, at, g.o.Retry.Milliseconds())
@@ -106,7 +111,9 @@ func (g *Group) begin(t *group.Turn) *Begin {
 	if more = without(without(more, now.Initialized), lately); len(more) == 0 {
 		return nil
 	}
-	return g.start(t, more, nil)
+	b := g.start(t, more, nil)
+	b.Had = g.had
+	return b
 }
 
 // forget drops topics that are no more: the share coordinator does so, too.

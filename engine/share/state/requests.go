@@ -27,10 +27,15 @@ func (c *Coordinator) Initialize(now clock.Now, tok coord.Token, k Key, epoch in
 }
 
 // Ensure makes a state of which nobody has read yet, unless there is one: a group that got no answer in time
-// asks again, and its members may be at work when that comes.
-func (c *Coordinator) Ensure(now clock.Now, tok coord.Token, k Key, epoch int32, out *coord.Effects) {
+// asks again, and its members may be at work when that comes. first: it begins at offset 0, not where its first
+// reader says.
+func (c *Coordinator) Ensure(now clock.Now, tok coord.Token, k Key, epoch int32, first bool, out *coord.Effects) {
 	c.begin(now, out)
-	c.initialize(tok, k, epoch, -1, false)
+	start := int64(-1)
+	if first {
+		start = 0
+	}
+	c.initialize(tok, k, epoch, start, false)
 }
 
 func (c *Coordinator) initialize(tok coord.Token, k Key, epoch int32, start int64, anew bool) {
