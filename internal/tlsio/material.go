@@ -166,6 +166,10 @@ func (s *Server) usable(m *material) error {
 		// Not err's words, which may have the time in them: each new text is logged.
 		return errors.New("other brokers would refuse the certificate: no valid chain leads to the trust store")
 	}
+	_, err := trust.Chains(parsed(m.config.Certificates[0]), m.config.ClientCAs, x509.ExtKeyUsageClientAuth)
+	if err != nil && s.o.ClientAuth != tls.NoClientCert {
+		return errors.New("other brokers would refuse the certificate: ssl.client.auth needs the usage clientAuth")
+	}
 	return nil
 }
 

@@ -32,9 +32,11 @@ func (m *material) setCRLs(store *keystore.Store) error {
 
 // revokeAnyway adds the present lists to material that could not be replaced. Its own stay, as its authorities do.
 func (s *Server) revokeAnyway(m *material) {
-	if store, err := s.o.CRLs.Read(sha256.New()); err == nil {
-		lists, _ := store.CRLs() // none if they are what has failed
-		m.revoked.Store(m.revoked.Load().with(lists))
+	for _, name := range s.o.CRLs.Files { // each by itself, since one of them may be what has failed
+		if store, err := (keystore.Source{Files: []string{name}}).Read(sha256.New()); err == nil {
+			lists, _ := store.CRLs()
+			m.revoked.Store(m.revoked.Load().with(lists))
+		}
 	}
 }
 

@@ -115,6 +115,18 @@ func TestRevocationDoesNotWaitForKeys(t *testing.T) {
 	}
 }
 
+func TestRevocationDoesNotWaitForOtherLists(t *testing.T) {
+	dir := t.TempDir()
+	s := server(t, func(o *Options) {
+		o.CRLs.Files = []string{pki.Write(dir, "root", ca.CRL()), pki.Write(dir, "issuing", ca.CRL())}
+	})
+	pki.Write(dir, "root", []byte("<html>503</html>"))
+	pki.Write(dir, "issuing", ca.CRL(alice))
+	if _, err := s.Reload(time.Now()); err == nil || dial(s, as(alice, tls.VersionTLS13)).Err == nil {
+		t.Errorf("it is let in; the reload: %v", err)
+	}
+}
+
 // To crypto/x509 an authority with an alternative name is not the leaf that has none: it takes it again and again.
 func TestStrangersChainsAreCheap(t *testing.T) {
 	key, err := ecdsa.GenerateKey(elliptic.P521(), rand.Reader)
@@ -152,6 +164,9 @@ func TestReloadKeepsWhatWorks(t *testing.T) {
 		"belongs to none": append(next.KeyPEM(), broker.CertPEM()...),
 		"valid only from": ca.Issue("broker", pki.Expired).PEM(), "would refuse": pki.NewCA("new").Issue("broker").PEM(),
 		"ssl.allow.dn.changes": alice.PEM(), "ssl.allow.san.changes": ca.Issue("broker", elsewhere).PEM(),
+		"usage clientAuth": ca.Issue("broker", func(draft *pki.Identity) {
+			draft.Cert.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+		}).PEM(),
 	} {
 		pki.Write(dir, "k", content)
 		_, err := s.Reload(time.Now())
