@@ -120,8 +120,8 @@ func init() {
 	apis[protocol.DescribeQuorum] = api{by((*admin.Cluster).DescribeQuorum), query}
 	apis[protocol.UpdateFeatures] = api{byLatest((*admin.Cluster).UpdateFeatures), alone}
 	apis[protocol.UnregisterBroker] = api{byLatest((*admin.Cluster).UnregisterBroker), alone}
-	apis[protocol.AddRaftVoter] = api{by((*admin.Cluster).AddRaftVoter), alone}
-	apis[protocol.RemoveRaftVoter] = api{by((*admin.Cluster).RemoveRaftVoter), alone}
+	apis[protocol.AddRaftVoter] = api{byLatest((*admin.Cluster).AddRaftVoter), alone}
+	apis[protocol.RemoveRaftVoter] = api{byLatest((*admin.Cluster).RemoveRaftVoter), alone}
 	apis[protocol.DescribeClientQuotas] = api{by((*admin.Cluster).DescribeClientQuotas), query}
 	apis[protocol.AlterClientQuotas] = api{byLatest((*admin.Cluster).AlterClientQuotas), alone}
 	apis[protocol.AlterReplicaLogDirs] = api{by((*admin.Cluster).AlterReplicaLogDirs), alone}

@@ -96,6 +96,7 @@ type Config struct {
 	MaxUnauthenticated int                   // max.connections.unauthenticated
 	LoginMillis        int64                 // connections.max.unauthenticated.ms
 	Bootstrap          []raftmeta.Credential // of bootstrap.user
+	BootstrapLacks     error                 // why they could not be made: that ends a start which needs them
 
 	Log      *slog.Logger
 	LogLevel *slog.LevelVar // of Log

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"fmt"
 
 	"millrace/engine/admin"
 	"millrace/engine/conn"
@@ -49,6 +50,9 @@ func (c *Core) guestsMax(connections int) int {
 
 // bootstrap stores the first user, once in the life of a cluster.
 func (b *Broker) bootstrap() error {
+	if b.cfg.BootstrapLacks != nil && !b.quorum.Image().Credentials().Bootstrapped() {
+		return fmt.Errorf("engine: the password of the first user: %w", b.cfg.BootstrapLacks)
+	}
 	if len(b.cfg.Bootstrap) == 0 {
 		return nil
 	}

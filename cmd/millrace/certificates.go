@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"millrace/internal/admin/access"
 	"millrace/internal/admin/status"
 	"millrace/internal/tlsio"
 )
@@ -25,16 +26,20 @@ type certificates struct {
 	log         *slog.Logger
 }
 
-// watch reloads them until ctx ends: from time to time, and at SIGHUP, which no longer comes to wishes.
-func (t *certificates) watch(ctx context.Context, log *slog.Logger) {
-	if t.log = log; len(t.all) == 0 {
+// watch reloads them and the gate's tokens until ctx ends: from time to time, and with TLS at SIGHUP, which then no
+// longer comes to wishes.
+func (t *certificates) watch(ctx context.Context, log *slog.Logger, gate *access.Gate) {
+	if t.log = log; len(t.all) == 0 && gate.TokenFile == "" {
 		return
 	}
 	hangups := make(chan os.Signal, 1)
-	signal.Ignore(syscall.SIGHUP)
-	signal.Notify(hangups, syscall.SIGHUP)
+	if len(t.all) > 0 {
+		signal.Ignore(syscall.SIGHUP)
+		signal.Notify(hangups, syscall.SIGHUP)
+	}
 	t.warnOfExpiry()
 	go func() {
+		var failed error
 		for often, daily := time.Tick(reloadEach), time.Tick(24*time.Hour); ; {
 			select {
 			case <-ctx.Done():
@@ -45,6 +50,10 @@ func (t *certificates) watch(ctx context.Context, log *slog.Logger) {
 			case <-hangups:
 			}
 			_ = t.reload() // it is in the log
+			before := failed
+			if failed = gate.Reload(); failed != nil && before == nil {
+				log.Error("admin tokens cannot be reloaded: the earlier ones stay in use", "error", failed)
+			}
 		}
 	}()
 }

@@ -53,7 +53,7 @@ func (r *runner) run(signals <-chan os.Signal) error {
 	running, end := context.WithCancel(context.Background())
 	defer end()
 	go freeGarbage(running, garbageEvery)
-	r.tls.watch(running, r.log)
+	r.tls.watch(running, r.log, &r.web.gate)
 	src := &source{tls: r.tls}
 	web, err := r.startAdmin(src)
 	if err != nil {

@@ -3,7 +3,11 @@ package main
 import (
 	"cmp"
 	"crypto/rand"
+	"errors"
+	"io/fs"
 	"math"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -182,7 +186,11 @@ func (s settings) firstUser(c *engine.Config) error {
 		return cli.Usage("--bootstrap-user and --bootstrap-password-file go together")
 	}
 	password, err := secret.ReadFile(file)
+	_, unused := os.Stat(filepath.Join(c.DataDir, "meta.properties"))
 	switch {
+	case errors.Is(err, fs.ErrNotExist) && unused == nil: // a careful operator deletes it after the first start
+		c.BootstrapLacks = err
+		return nil
 	case err != nil:
 		return s.refuse(setFirstPassword, "%v", err)
 	case password == "" || strings.ContainsAny(string(password), "\x00\n"):

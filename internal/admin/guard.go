@@ -39,9 +39,9 @@ func guard(g *access.Gate, api, console http.Handler) http.Handler {
 			api.ServeHTTP(w, r)
 			return
 		}
-		o := &outcome{ResponseWriter: w}
+		who, o := g.Who(r), &outcome{ResponseWriter: w}
 		api.ServeHTTP(o, r)
-		g.Record(r, "", o.failed)
+		g.Record(who, r, "", o.failed)
 	})
 }
 

@@ -134,6 +134,7 @@ func (c *Console) act(w http.ResponseWriter, r *http.Request) {
 		v.tables("", "Nothing to do.", tables)
 		out.tell(event{HTML: string(render("blocks", v.Blocks))})
 	})
+	who := c.Gate.Who(r)
 	busy := c.actions.with(ctx, func() {
 		if a.Dry == "--execute" && values["dry"] == "" { // moves outlast their page, so that their throttle is lifted
 			ctx = context.WithoutCancel(ctx)
@@ -147,7 +148,7 @@ func (c *Console) act(w http.ResponseWriter, r *http.Request) {
 	}
 	if values["dry"] == "" {
 		c.Observer.Expire()
-		c.Gate.Record(r, v.query.Get("name"), failed)
+		c.Gate.Record(who, r, v.query.Get("name"), failed)
 	}
 	out.tell(end)
 }

@@ -45,7 +45,7 @@ func (v *visit) read(most int) (err error) {
 		}
 		v.scan = s
 		if v.c.Gate.Authenticates() {
-			v.c.Gate.Record(v.r, s.Topic, nil)
+			v.c.Gate.Record(v.c.Gate.Who(v.r), v.r, s.Topic, nil)
 		}
 	}
 	busy := v.c.scans.with(v.ctx, func() { err = v.scan.Run(v.ctx, v.kafka()) })

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -136,6 +137,9 @@ func TestUsersAndTheirSecrets(t *testing.T) {
 	alterUsers(t, root, []kadm.DeleteSCRAM{{User: "root", Mechanism: kadm.ScramSha256}}, kadm.UpsertSCRAM{
 		User: carol.User, Mechanism: kadm.ScramSha512, Iterations: 8192, Salt: []byte("salt"), SaltedPassword: salted})
 	said := p.Log()
+	p = p.Again(t, true, args...)
+	said += p.Log()
+	must(t, os.Remove(args[slices.Index(args, "--bootstrap-password-file")+1]))
 	p = p.Again(t, true, args...)
 
 	token := issuer.Token("app", time.Hour)

@@ -10,7 +10,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"millrace/test/broker"
 	"millrace/test/pki"
@@ -164,6 +166,17 @@ func TestCVE_2026_82266(t *testing.T) {
 	anybody.token(readToken).all(401, figures)
 	_, err := io.Copy(io.Discard, stream.Body) // it ends with its token
 	must(t, err)
+
+	const nextToken = "the-token-that-olga-has-next"
+	pki.Write(dir, "tokens", []byte("admin olga "+nextToken))
+	b.Signal(syscall.SIGHUP)
+	for late := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+		resp := anybody.token(nextToken).open("GET /metrics")
+		if _ = resp.Body.Close(); resp.StatusCode == 200 || time.Now().After(late) {
+			break
+		}
+	}
+	anybody.token(adminToken).all(401, figures)
 
 	b.Stop(t)
 	lines, _ := os.ReadFile(audit)

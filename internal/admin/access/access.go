@@ -167,7 +167,7 @@ func (g *Gate) Check(w http.ResponseWriter, r *http.Request, need Role) *Refusal
 		w.Header()["Www-Authenticate"] = []string{`Basic realm="Millrace"`, `Bearer realm="Millrace"`}
 	}
 	if n := g.countRefusal(); n > 0 {
-		g.record(r, event, "", errors.New(no.Why), n)
+		g.record(g.Who(r), r, event, "", errors.New(no.Why), n)
 	}
 	return no
 }
@@ -219,16 +219,17 @@ func (g *Gate) countRefusal() int {
 	return 1 + untold
 }
 
-// Record audits an administrative act, in the form of engine/audit.
-func (g *Gate) Record(r *http.Request, detail string, failed error) {
-	g.record(r, "admin", detail, failed, 1)
+// Record audits an administrative act, in the form of engine/audit. c is who the caller was before it: the token may
+// be gone since.
+func (g *Gate) Record(c Caller, r *http.Request, detail string, failed error) {
+	g.record(c, r, "admin", detail, failed, 1)
 }
 
-func (g *Gate) record(r *http.Request, event, detail string, failed error, n int) {
+func (g *Gate) record(c Caller, r *http.Request, event, detail string, failed error, n int) {
 	if g.Audit == nil {
 		return
 	}
-	c, line := g.Who(r), slog.NewRecord(time.Now(), slog.LevelInfo, "audit", 0)
+	line := slog.NewRecord(time.Now(), slog.LevelInfo, "audit", 0)
 	line.Add("event", event, "ok", failed == nil, "principal", c.Principal, "address", c.Host, "listener", "ADMIN",
 		"api", fmt.Sprintf("%.16s %.256s", r.Method, r.URL.Path))
 	if detail != "" {
