@@ -3,6 +3,8 @@ package access
 import (
 	"cmp"
 	"context"
+	"slices"
+	"strings"
 
 	"millrace/internal/cli"
 
@@ -42,7 +44,14 @@ func aclCreate(a *cli.App) *cobra.Command {
 			"  millrace acl create --deny-principal bob --operation all --topic hr. --resource-pattern-type prefixed",
 	}
 	o := newACLFlags(cmd, false)
-	return a.Verb(cmd, func(ctx context.Context, _ []string) error { return o.run(ctx, a, createACLs) })
+	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
+		for _, p := range slices.Concat(o.allow, o.deny) {
+			if kind, _, typed := strings.Cut(p, ":"); typed && kind != "User" {
+				cmd.PrintErrf("warning: a principal of type %q; a user of that name is User:%s\n", kind, p)
+			}
+		}
+		return o.run(ctx, a, createACLs)
+	})
 }
 
 func aclList(a *cli.App) *cobra.Command {
