@@ -141,15 +141,20 @@ func (s *Shard) choose() {
 		s.wantCheckpoint() // nothing else may ask for one for a long time
 		c.asked = s.now.Mono.Add(max(c.backoff(), time.Second))
 	}
-	if best == nil || best.left() || best.cutting || !s.cleanable(best) || c.now != nil || s.draining ||
-		s.now.Mono < max(c.full, c.from) {
+	var state compact.State
+	if best != nil && !best.left() && !best.cutting && s.cleanable(best) && c.now == nil && !s.draining &&
+		s.now.Mono >= max(c.full, c.from) {
+		state = s.judge(best, false) // a walk over many logs takes turns, in which it may have lost segments
+	}
+	if !state.Due {
+		if c.queued {
+			c.queued = false
+			s.shared.cleaners.withdraw(s.core)
+		}
 		return
 	}
-	// A walk over many logs takes turns, in which this one may have lost segments at either end.
-	if state := s.judge(best, false); state.Due {
-		if c.queued = !s.shared.cleaners.take(s.core, c.cfg.Threads); !c.queued {
-			s.startRound(best, state)
-		}
+	if c.queued = !s.shared.cleaners.take(s.core, c.cfg.Threads); !c.queued {
+		s.startRound(best, state)
 	}
 }
 
@@ -164,6 +169,9 @@ type cleaners struct {
 	last    atomic.Int32  // core that began the last round
 	gen     atomic.Uint64 // of the last new segment
 }
+
+// withdraw says that a core which asked in vain needs none any more. The last one would give way to it for ever.
+func (c *cleaners) withdraw(core int) { c.waiting.And(^(uint64(1) << (core % 64))) }
 
 // take asks for one of the broker's cleaners. Whoever had one last gives way to a core
 // that asked in vain.

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"testing"
+	"time"
 
 	"millrace/protocol"
 )
@@ -170,6 +171,26 @@ func TestCleanerOff(t *testing.T) {
 		t.Errorf("it cleaned: %+v", st)
 	}
 	w.check(nil)
+	w.stop()
+}
+
+// A core has asked for the cleaner in vain, and then has nothing to compact any more.
+func TestCleanerIsNotKeptForWhoNeedsNone(t *testing.T) {
+	cfg := DefaultCleaner()
+	cfg.BackoffMillis = 100
+	w := cleanOne(t, cfg)
+	s, l := w.shards[0], w.log(w.keys[0])
+	all, other := &s.shared.cleaners, 1
+	all.take(other, 1)
+	s.ConfigureCleaner(cfg)
+	for !s.clean.queued {
+		w.elapse(time.Second)
+	}
+	s.Configure(l, DefaultConfig())
+	w.elapse(time.Second)
+	if all.running.Add(-1); !all.take(other, 1) {
+		t.Error("the other core waits for ever")
+	}
 	w.stop()
 }
 

@@ -123,8 +123,8 @@ func (s *Shard) moveTurn() {
 	case MoveFlushing:
 		if l.tail.end-l.flushedAbs > moveBehind {
 			s.flushTo(l, l.tail.end)
-		} else if s.stopsCleaning(l) && s.checkpoint.state == checkpointIdle {
-			m.enter(MoveReady)
+		} else if s.stopsCleaning(l) && s.checkpoint.state == checkpointIdle && (!relocates || s.reloc.now.near) {
+			m.enter(MoveReady) // the copy may have fallen behind, or begun anew: its rest is made while all wait
 		}
 	case MoveSettling:
 		if s.settled(l, m.last) && s.unused(l) && !(relocates && (s.reloc.now.running || s.verify.running)) {
@@ -297,7 +297,9 @@ func (s *Shard) Import(p *Handoff, cfg LogConfig) *Log {
 	rule := s.restore(l, p.rec)
 	invariant.Checkf(rule == "", "segment: %s-%d came with wrong %s", p.Topic, p.TP.Partition, rule)
 	l.recovered()
-	l.clean = p.clean
+	if l.clean = p.clean; l.clean.bad {
+		s.clean.stats.Uncleanable++
+	}
 	if p.destination != "" {
 		s.Relocate(l, p.destination)
 	}

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -176,7 +177,21 @@ func (s *Shard) copyNext(r *relocation) {
 		return
 	}
 	r.running, r.next = true, s.paceRelocation(step.piece.To-step.piece.From)
-	s.job(jobRelocate, step, func() any { return r.copy.Add(step.piece) })
+	stale := r.stale()
+	s.job(jobRelocate, step, func() any { return cmp.Or(r.copy.Remove(stale), r.copy.Add(step.piece)) })
+}
+
+// stale forgets the segments that the log has deleted since they were copied, and gives their bases. A copy that is
+// slower than retention would fill its disk with them.
+func (r *relocation) stale() (bases []int64) {
+	for g := range r.copied {
+		if g.gone && g.base < r.log.segs[0].base {
+			bases = append(bases, g.base)
+			delete(r.copied, g)
+		}
+	}
+	slices.Sort(bases)
+	return bases
 }
 
 // paceRelocation is when so many bytes are paid for that are copied now.

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -267,4 +268,55 @@ func TestRelocationOfCompacted(t *testing.T) {
 	if swaps == 0 || arrived < 16 {
 		t.Fatalf("%d swaps, %d logs arrived", swaps, arrived)
 	}
+}
+
+// Retention deletes each segment soon after it was copied.
+func TestCopyLosesWhatTheLogDoes(t *testing.T) {
+	r := newRig(t, 1)
+	cfg := DefaultConfig()
+	r.cores, r.o.Also, cfg.SegmentBytes = 1, []string{"/more"}, 20_000
+	r.topic(1, 1, cfg)
+	r.open()
+	l, s := r.log(firstTP), r.shards[0]
+	r.fill(40, 9000)
+	r.checkpoint()
+	s.LimitRelocations(100_000)
+	s.Relocate(l, otherRoot[l.root])
+	for n := 0; len(l.segs) > 3; n++ {
+		if r.elapse(50 * time.Millisecond); n > 5000 {
+			t.Fatal("a copy takes for ever")
+		}
+		if s.reloc.now.has(l.segs[0]).Last {
+			s.SetStart(l, l.segs[0].end)
+		}
+	}
+	if names := r.list(s.reloc.now.copy.Future()); len(names) > 5*len(partdir.Endings) {
+		t.Errorf("the copy has %d files", len(names))
+	}
+	r.stop()
+}
+
+// Another directory is named when the move has begun. The log stays open until little is left of the new copy.
+func TestRelocationBeginsAnewBesideItsMove(t *testing.T) {
+	r := newRig(t, 1)
+	r.cores, r.o.Also = 1, []string{"/more", "/third"}
+	r.topic(1, 1, DefaultConfig())
+	r.open()
+	l, s := r.log(firstTP), r.shards[0]
+	r.fill(40, 9000)
+	r.checkpoint()
+	others := slices.DeleteFunc(r.o.logDirs(), func(dir string) bool { return dir == l.root })
+	s.LimitRelocations(100_000)
+	for s.Relocate(l, others[0]); s.Relocated() == nil; {
+		r.elapse(50 * time.Millisecond)
+	}
+	if !s.BeginMove(l, 0) || s.MoveStage() != MoveFlushing {
+		t.Fatal("no move begins")
+	}
+	s.Relocate(l, others[1])
+	if r.elapse(50 * time.Millisecond); s.MoveStage() == MoveReady {
+		t.Error("all of it would be copied while it is frozen")
+	}
+	s.CancelMove()
+	r.stop()
 }

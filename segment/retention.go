@@ -256,6 +256,9 @@ func (s *Shard) removeSegments() {
 		case len(segs) >= renamedAtOnce && !s.frozen(g.log): // else clients wait for it
 			return false
 		case g.log.dropped: // they go with its directory
+			if g.fd.pins == 0 {
+				s.files.close(g)
+			}
 			return true
 		case g.fd.pins > 0 || g.preparing || g.loading:
 			return false
@@ -385,6 +388,9 @@ func (s *Shard) leave(l *Log) {
 	s.list[l.slot] = nil
 	s.producers.Leave(&l.producers)
 	s.stats.Logs--
+	if l.clean.bad {
+		s.clean.stats.Uncleanable--
+	}
 	if l.awaited {
 		l.awaited = false
 		s.checkpoint.waiting--

@@ -75,6 +75,18 @@ func (c *Copy) Add(p Piece) error {
 	return nil
 }
 
+// Remove takes segments out of the copy.
+func (c *Copy) Remove(bases []int64) error {
+	for _, base := range bases {
+		for _, ending := range partdir.Endings {
+			if err := c.Files.RemoveAll(partdir.File(c.Future(), base, ending)); err != nil {
+				return fmt.Errorf("relocate: %w", err)
+			}
+		}
+	}
+	return nil
+}
+
 // file reads past the page cache, as segments are written: it neither finds old pages there nor leaves any.
 func (c *Copy) file(from, to string, p Piece, size int64) (err error) {
 	src, err := c.Files.Open(from, vfs.ReadOnly, true)
