@@ -131,6 +131,25 @@ func TestSeekBecomesConsumer(t *testing.T) {
 	}
 }
 
+// Consumers stop in the midst of a log, each with a window that was read ahead for it.
+func TestConsumersThatStopLeaveRoomToReadAhead(t *testing.T) {
+	h := newHistory(t)
+	const window = vfs.PageWindow / historyValue
+	for from := int64(0); h.shard.rd.cache.MayReadAhead(); from += 4 * window {
+		if from+2*window > historyBatches {
+			t.Fatal("they leave room anyway")
+		}
+		for at := from; at < from+3*window/2; {
+			at = h.fetch(at, 1<<20)
+		}
+		h.settle()
+	}
+	if h.elapse(time.Minute); !h.shard.rd.cache.MayReadAhead() {
+		t.Error("nothing is read ahead any more")
+	}
+	h.stop()
+}
+
 // What is looked up again and again comes into the page cache, though it is more than buffers hold.
 func TestSoughtDataGetsWindows(t *testing.T) {
 	h := newHistory(t)

@@ -137,6 +137,9 @@ func (c *Cache) most() int64 {
 // Turn begins a turn of the core.
 func (c *Cache) Turn(now clock.Instant) {
 	c.now, c.reuse.Most = now, c.limit()-c.bytes // distances count from when a buffer was given up
+	for b := c.windows.early.First(); b != nil && now > b.until; b = c.windows.early.First() {
+		c.met(b)
+	}
 }
 
 // Over says that the buffers take more than their share.
@@ -184,7 +187,9 @@ func (c *Cache) Use(b *Buf) {
 func (c *Cache) met(b *Buf) {
 	if b.ahead {
 		b.ahead = false
-		c.ahead -= b.end - b.pos
+		if c.ahead -= b.end - b.pos; b.is {
+			c.windows.early.Remove(&b.early)
+		}
 	}
 }
 

@@ -21,6 +21,9 @@ type window struct {
 	before int           // windows that its bytes had
 	passed bool          // a reader has come to its end
 
+	early list.Elem[Buf] // in windows.early,
+	until clock.Instant  // at most so long
+
 	sums   bulk.Sums // so that the check of its batches need not read it once more
 	summed clock.Instant
 }
@@ -28,8 +31,13 @@ type window struct {
 // windows are those of a core.
 type windows struct {
 	all   list.List[Buf] // least recently used first
+	early list.List[Buf] // those that are read ahead, oldest first
 	count int
 }
+
+// aheadLasts is how long a window counts as read ahead. Nothing evicts one whose reader has stopped, and a few such
+// would leave no room for reading ahead of any other.
+const aheadLasts = 5 * time.Second
 
 // mostWindows bounds how many a core remembers, not what the kernel keeps.
 const mostWindows = 1 << 15
@@ -46,7 +54,10 @@ func (c *Cache) AddWindow(f *File, size int64, w Want) *Buf {
 	b := c.enter(Buf{file: f, pos: at, end: min(at+size, w.Limit), have: at, filling: true, ahead: w.Ahead,
 		window: window{is: true, before: f.countWindow(at)}})
 	c.windows.all.Push(b, &b.use)
-	c.windows.count++
+	if c.windows.count++; b.ahead {
+		b.until = c.now.Add(aheadLasts)
+		c.windows.early.Push(b, &b.early)
+	}
 	return b
 }
 
