@@ -75,7 +75,9 @@ func (s *Set) givesWay(cn *Conn) bool {
 func (s *Set) giveWay(cn *Conn) {
 	if s.dropInput(cn); !s.awaitBytes(cn) {
 		s.queue(cn)
+		return
 	}
+	s.unqueue(cn) // it may have waited for a larger one
 }
 
 // recall ends the receives of those who would give way.

@@ -94,7 +94,9 @@ func (s *Set) checkConn(cn *Conn, span clock.Instant, short bool) (busy bool) {
 	} else {
 		out.unread = 0
 	}
-	out.went = 0
+	if out.went = 0; age >= quiet && !out.untaken() && len(out.left) == 0 {
+		s.askQueued(cn, out.pins.bytes) // else only its next response would find out that it has read
+	}
 	if out.untaken() || in.need > 0 && in.op == opRecv && cn.Idle() {
 		busy = true
 		if short && (age >= stalledAfter || out.unread >= stalledAfter) {

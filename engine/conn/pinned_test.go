@@ -45,6 +45,19 @@ func TestPinnedPagesAreBounded(t *testing.T) {
 	}
 }
 
+// A client has read its answer, and says no more.
+func TestSilentClientsPinNothing(t *testing.T) {
+	w := newWorld(t, 64<<20)
+	k := w.connect(1)
+	w.fetch(k, 1<<20, 3)
+	for _, step := range []struct{ queued, windows int32 }{{1, 2}, {0, 0}} {
+		k.queued, w.now = step.queued, w.now+20*quiet
+		if w.run(); w.s.pinned != int64(step.windows)*vfs.PageWindow {
+			t.Errorf("%d bytes are pinned by %d in the socket", w.s.pinned, step.queued)
+		}
+	}
+}
+
 // To ask again frees no pages: what counts is how many the socket can still have.
 func TestFetchingWithoutReading(t *testing.T) {
 	w := newWorld(t, 64<<20)
