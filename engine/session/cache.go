@@ -118,11 +118,10 @@ func (c *Cache) Open(now clock.Instant, version int16, q *hot.FetchRequest) (Tic
 		c.remove(s)
 		return Ticket{s: c.transient(byID, 0), full: true}, protocol.None
 	}
-	if c.partitions-s.counted+s.n > c.o.MaxPartitions || s.longNames { // I5
+	if c.touch(s, now); s.longNames || !c.fits(now, 0) { // I5
 		c.remove(s)
 		return Ticket{}, protocol.FetchSessionIdNotFound // it goes on with full requests
 	}
-	c.touch(s, now)
 	return Ticket{s: s, epoch: s.epoch}, protocol.None
 }
 
@@ -302,12 +301,25 @@ func (c *Cache) remove(s *session) {
 	delete(c.sessions, s.id)
 }
 
+// fits says whether there is room for n more partitions. Stale sessions go for that: nothing else ends those of
+// clients that have died.
+func (c *Cache) fits(now clock.Instant, n int) bool {
+	for c.partitions+n > c.o.MaxPartitions {
+		if c.oldest == nil || now.Sub(c.oldest.used) <= c.o.EvictAfter {
+			return false
+		}
+		c.remove(c.oldest)
+		c.evictions++
+	}
+	return true
+}
+
 // makeRoom says whether a new session of n partitions may come in, evicting one for it if
 // there must be. A new session evicts one that is stale, one that is not privileged if
 // the new one is, or a smaller one that is not new.
 func (c *Cache) makeRoom(now clock.Instant, privileged bool, n int) bool {
-	if len(c.sessions) < c.o.Slots {
-		return c.partitions+n <= c.o.MaxPartitions // I5
+	if fits := c.fits(now, n); len(c.sessions) < c.o.Slots {
+		return fits // I5
 	}
 	victim := c.victim(now, privileged, n)
 	if victim == nil || c.partitions-victim.counted+n > c.o.MaxPartitions {

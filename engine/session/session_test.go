@@ -420,25 +420,6 @@ func TestEviction(t *testing.T) {
 	}
 }
 
-func TestPartitionLimit(t *testing.T) {
-	o := options()
-	o.MaxPartitions = 4
-	x := newTester(t, o)
-	a := x.must(request{want: []string{"a-0", "a-1", "a-2"}})
-	x.answer(a, quiet)
-	b := x.must(request{want: []string{"b-0", "b-1"}})
-	if b.ID() != 0 {
-		t.Fatal("over the limit")
-	}
-	x.answer(b, quiet)
-	x.answer(x.must(request{id: a.ID(), epoch: 1, want: []string{"a-3"}}), quiet)
-	x.refused(request{id: a.ID(), epoch: 2, want: []string{"a-4"}},
-		protocol.FetchSessionIdNotFound)
-	if s := x.c.Stats(); s.Partitions != 0 {
-		t.Fatalf("stats %+v", s)
-	}
-}
-
 func TestIDsDifferBetweenCores(t *testing.T) {
 	seen := map[int32]int{}
 	for core := range 3 {
