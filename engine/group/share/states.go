@@ -1,6 +1,7 @@
 package share
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -89,12 +90,15 @@ func (g *Group) begin(t *group.Turn) *Begin {
 	now := g.known()
 	var more []record.Named
 	initialized, had := byTopic(now.Initialized), map[protocol.TopicID]int32{}
+	for id := range initialized {
+		had[id] = g.had[id]
+	}
 	for _, name := range g.subscribed() {
 		id, count, ok := g.o.Topics.ByName(name)
 		if !ok {
 			continue
 		}
-		if had[id] = g.had[id]; len(initialized[id]) >= int(count) {
+		if len(initialized[id]) >= int(count) {
 			had[id] = count
 		}
 		all := record.Named{Topic: id, Name: name}
@@ -182,6 +186,10 @@ func (g *Group) Ends(t *group.Turn, topics []record.Named) {
 	bare := slices.Clone(topics)
 	for i := range bare {
 		bare[i].Partitions = nil
+	}
+	g.had = maps.Clone(g.had)
+	for _, n := range topics {
+		delete(g.had, n.Topic)
 	}
 	now.Deleting = union(drop(now.Deleting, bare), bare)
 	g.set(t, record.KindShareStates, "", &now)
