@@ -50,6 +50,9 @@ func (t *certificates) watch(ctx context.Context, log *slog.Logger, gate *access
 			case <-hangups:
 			}
 			_ = t.reload() // it is in the log
+			if info, err := os.Stat(gate.TokenFile); err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
+				continue // a pipe can be read once, and an empty file may be about to be written
+			}
 			before := failed
 			if failed = gate.Reload(); failed != nil && before == nil {
 				log.Error("admin tokens cannot be reloaded: the earlier ones stay in use", "error", failed)
