@@ -186,9 +186,9 @@ func (s settings) firstUser(c *engine.Config) error {
 		return cli.Usage("--bootstrap-user and --bootstrap-password-file go together")
 	}
 	password, err := secret.ReadFile(file)
-	_, unused := os.Stat(filepath.Join(c.DataDir, "meta.properties"))
+	_, errMeta := os.Stat(filepath.Join(c.DataDir, "meta.properties"))
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && unused == nil: // a careful operator deletes it after the first start
+	case errors.Is(err, fs.ErrNotExist) && errMeta == nil: // a careful operator deletes it after the first start
 		c.BootstrapLacks = err
 		return nil
 	case err != nil:
