@@ -123,7 +123,7 @@ func (s *Shard) moveTurn() {
 	case MoveFlushing:
 		if l.tail.end-l.flushedAbs > moveBehind {
 			s.flushTo(l, l.tail.end)
-		} else if s.stopsCleaning(l) && s.checkpoint.state == checkpointIdle && (!relocates || s.reloc.now.near) {
+		} else if s.stopsCleaning(l) && s.checkpoint.state == checkpointIdle && (!relocates || s.reloc.now.short) {
 			m.enter(MoveReady) // the copy may have fallen behind, or begun anew: its rest is made while all wait
 		}
 	case MoveSettling:

@@ -36,6 +36,7 @@ type relocation struct {
 	copied  map[*seg]relocationStep
 	running bool
 	near    bool          // little is left
+	short   bool          // at most relocateStep is, whatever the throttle
 	next    clock.Instant // of the next job
 }
 
@@ -173,7 +174,7 @@ func (s *Shard) copyNext(r *relocation) {
 		s.flushTo(l, l.tail.end)
 		left += behind
 	}
-	if r.near = left < most; step.seg == nil || r.near {
+	if r.near, r.short = left < most, left <= relocateStep; step.seg == nil || r.near {
 		return
 	}
 	r.running, r.next = true, s.paceRelocation(step.piece.To-step.piece.From)

@@ -303,10 +303,10 @@ func TestRelocationBeginsAnewBesideItsMove(t *testing.T) {
 	r.topic(1, 1, DefaultConfig())
 	r.open()
 	l, s := r.log(firstTP), r.shards[0]
-	r.fill(40, 9000)
+	r.fill(100, 90_000)
 	r.checkpoint()
 	others := slices.DeleteFunc(r.o.logDirs(), func(dir string) bool { return dir == l.root })
-	s.LimitRelocations(100_000)
+	s.LimitRelocations(1_000_000)
 	for s.Relocate(l, others[0]); s.Relocated() == nil; {
 		r.elapse(50 * time.Millisecond)
 	}
