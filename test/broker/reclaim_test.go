@@ -17,6 +17,7 @@ import (
 	"millrace/internal/arena"
 	"millrace/internal/vfs"
 	"millrace/protocol"
+	"millrace/test/wire"
 )
 
 // The kernel may take the pages of an answer back while that waits for a slow reader. They are read again by another
@@ -50,7 +51,14 @@ func TestReclaimUnderAnswer(t *testing.T) {
 			if rewrite(t, p, 1); finish() == nil {
 				t.Errorf("%s: the answer has come to its end over a flipped bit", name)
 			}
-			got := exchange(t, dial(), fetchAll("old")).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+			// The last look at the pages is believed for some milliseconds: who asks so soon loses its connection, too.
+			var resp kmsg.Response
+			await(t, "an answer for the next reader", func() bool {
+				var err error
+				resp, err = wire.Over(dial(), time.Minute).Ask(fetchAll("old"))
+				return err == nil
+			})
+			got := resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 			if protocol.Code(got.ErrorCode) != protocol.CorruptMessage {
 				t.Errorf("%s: the next reader gets error %d and %d bytes", name, got.ErrorCode, len(got.RecordBatches))
 			}
