@@ -3,6 +3,7 @@ package segment
 import (
 	"bytes"
 	"testing"
+	"time"
 
 	"millrace/segment/journal"
 )
@@ -209,4 +210,27 @@ func TestRoomIsLeftToFreeSpace(t *testing.T) {
 	}
 	r.fs.SetCapacity(0)
 	r.stop()
+}
+
+// Twice a second the ring tries to grow. No attempt, of however many, may meet a file that is in use.
+func TestDiskIsFullForHours(t *testing.T) {
+	r := newRig(t, 10)
+	r.o.JournalMax = 64 << 20
+	r.topic(1, 1, DefaultConfig())
+	r.open()
+	r.settle()
+	want := r.fillDisk(r.fill(30, 4000))
+	for range 10 * time.Hour / (time.Second / 2) {
+		r.now.Mono = r.now.Mono.Add(time.Second / 2)
+		r.turn()
+		r.perform(len(r.waiting))
+		r.turn()
+	}
+	r.crash(false)
+	r.fs.SetCapacity(0)
+	r.open()
+	l := r.log(firstTP)
+	if got := r.readAll(l, 0, l.Marks().High, 50_000); !bytes.Equal(got, want) {
+		t.Fatalf("%d bytes of %d are left", len(got), len(want))
+	}
 }

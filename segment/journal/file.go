@@ -74,9 +74,9 @@ func (f *file) make(o *Options, at, n int64) Made {
 		if void {
 			_ = o.FS.Remove(f.name)
 		}
-		return Made{err: err}
+		return Made{err: err, listed: !void}
 	}
-	return Made{file: f, whole: true}
+	return Made{file: f, whole: true, listed: true}
 }
 
 // prewrite creates the file if it is not there yet and writes n zero bytes at at, so that
@@ -176,6 +176,7 @@ func (j *Journal) MakeFirst(size int64) error {
 	if err := f.finish(&j.o); err != nil {
 		return err
 	}
+	j.numbered++
 	j.total += size
 	j.addFree(f)
 	return nil

@@ -157,6 +157,7 @@ func (j *Journal) Failing() bool { return j.retryAt > j.now }
 const (
 	FirstFile = 8 << 20  // quickly made, so that a first start is
 	maxGrowth = 64 << 20 // of a file made because the ring runs short
+	maxFiles  = 0xffff   // that one opening makes: their numbers have 16 bits
 	lapFiles  = 16       // a full ring has so many at least where checkpoints go in laps
 	quickFill = 10 * time.Second
 	retryMake = time.Second / 2
@@ -182,6 +183,7 @@ type Made struct {
 	file    *file
 	written int64
 	whole   bool // the file is ready
+	listed  bool // the manifest has its number, or may have
 	err     error
 }
 
@@ -230,16 +232,17 @@ func (j *Journal) grow(laps bool) bool {
 	}
 	size = max(size, j.o.File, 2*j.want)
 	size = floor(min(size, limit-j.total))
-	if size < fileHeaderSize+2*minRoom {
+	if size < fileHeaderSize+2*minRoom || j.numbered == maxFiles {
 		return false
 	}
 	j.making = making{on: true, file: j.newFile(size)}
 	return true
 }
 
+// newFile names the next file. An attempt that fails leaves its number to the next one: a full disk sees more attempts
+// in a night than there are numbers, and one that came round again would be that of a file in use.
 func (j *Journal) newFile(size int64) *file {
-	j.numbered++
-	number := uint64(j.o.ID)<<16 | j.numbered&0xffff
+	number := uint64(j.o.ID)<<16 | (j.numbered + 1)
 	return &file{name: Name(j.o.Dir, number), number: number, size: size}
 }
 
@@ -255,6 +258,9 @@ func (j *Journal) Made(m Made) error {
 		return nil
 	}
 	j.making = making{}
+	if m.listed {
+		j.numbered++
+	}
 	if m.err != nil {
 		j.retryAt = j.now.Add(retryMake)
 		return m.err
