@@ -23,11 +23,7 @@ func (s *State) Expire(now, expirationMillis int64) {
 	for s.idle.first != 0 && now-s.at(s.idle.first-1).seen > expirationMillis {
 		s.forget(s.idle.first - 1)
 	}
-	for pid, g := range s.guards {
-		if now-g.since > expirationMillis {
-			delete(s.guards, pid)
-		}
-	}
+	s.expireGuards(now, expirationMillis)
 	if s.Len() == 0 && len(s.decided) == 0 && len(s.guards) == 0 {
 		s.decided, s.guards = nil, nil // an idle partition costs nothing
 	}

@@ -12,6 +12,7 @@ type txns struct {
 	decided []decided
 	guards  map[int64]guard
 	given   Guard // the last one
+	swept   int64 // when guards last gave way, ms
 
 	markersEnd int64 // none lies from there on
 }
@@ -49,7 +50,7 @@ type guard struct {
 func (s *State) Guard(b Batch, anew bool, now int64) Guard {
 	g, asked := s.guards[b.PID]
 	switch {
-	case !asked && len(s.guards) >= MaxProducers:
+	case !asked && !s.roomForGuard(now):
 		return 0
 	case !asked:
 		if s.guards == nil {
@@ -68,6 +69,29 @@ func (s *State) Guard(b Batch, anew bool, now int64) Guard {
 		return g.token | guardAnew
 	}
 	return g.token
+}
+
+// When all places are taken, guards give way that nobody has asked for in guardPatience: a client that still wants its
+// batch stored sends it again far sooner. They are looked through once in guardSweeps. Both in ms.
+const (
+	guardPatience = 60_000
+	guardSweeps   = 1000
+)
+
+func (s *State) roomForGuard(now int64) bool {
+	if len(s.guards) >= MaxProducers && max(now-s.swept, s.swept-now) >= guardSweeps {
+		s.swept = now
+		s.expireGuards(now, guardPatience)
+	}
+	return len(s.guards) < MaxProducers
+}
+
+func (s *State) expireGuards(now, afterMillis int64) {
+	for pid, g := range s.guards {
+		if now-g.since > afterMillis {
+			delete(s.guards, pid)
+		}
+	}
 }
 
 // Unguard gives a guard back whose producer the coordinator does not know. Nothing else would until it expires, and

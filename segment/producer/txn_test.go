@@ -236,3 +236,22 @@ func TestReopenedOfAReturnedProducer(t *testing.T) {
 		t.Errorf("the first open transaction begins at %d", s.FirstOpen())
 	}
 }
+
+// Guards that nobody asks for again make room, whatever the coordinator has said of them.
+func TestAbandonedGuardsMakeRoom(t *testing.T) {
+	var s State
+	for pid := range int64(MaxProducers) {
+		s.Guard(txnBatch(pid, 0, 0, 0), false, 0)
+	}
+	retried, newcomer := txnBatch(1, 0, 0, 0), txnBatch(MaxProducers, 0, 0, 0)
+	kept := s.Guard(retried, false, guardPatience)
+	if s.Guard(newcomer, false, guardPatience) != 0 {
+		t.Error("a guard gave way too soon")
+	}
+	if s.Guard(newcomer, false, guardPatience+guardSweeps) == 0 {
+		t.Error("none gave way")
+	}
+	if got := s.Check(retried, kept, 0).Code; got != Accept {
+		t.Error("the one in use:", got)
+	}
+}
