@@ -120,9 +120,11 @@ func (b *Broker) openDir() error {
 	return nil
 }
 
+const journalLock = "journal.lock"
+
 // lockJournals keeps out a copy of the data directory with the same journal.dir. A full disk must not end the start.
 func (b *Broker) lockJournals() error {
-	err := b.lock("journal.dir", cmp.Or(b.cfg.JournalDir, journal.Dir(b.cfg.DataDir)), "journal.lock")
+	err := b.lock("journal.dir", cmp.Or(b.cfg.JournalDir, journal.Dir(b.cfg.DataDir)), journalLock)
 	if vfs.NoSpace(err) {
 		b.cfg.Log.Warn("the journal's directory is not locked", "err", err)
 		return nil
@@ -130,12 +132,23 @@ func (b *Broker) lockJournals() error {
 	return err
 }
 
+// InUseError says that another process has locked one of the broker's directories.
+type InUseError struct {
+	Lock    string // the path of the locked file, which lies in that directory
+	Journal bool   // it is the journal's, not a data directory
+}
+
+func (e *InUseError) Error() string { return "engine: " + e.Lock + ": " + vfs.ErrLocked.Error() }
+func (e *InUseError) Unwrap() error { return vfs.ErrLocked }
+
 func (b *Broker) lock(what, dir, name string) error {
 	if err := b.cfg.FS.MkdirAll(dir); err != nil {
 		return fmt.Errorf("engine: %s: %w", what, err)
 	}
 	unlock, err := b.cfg.FS.Lock(filepath.Join(dir, name))
-	if err != nil {
+	if errors.Is(err, vfs.ErrLocked) {
+		return &InUseError{Lock: filepath.Join(dir, name), Journal: name == journalLock}
+	} else if err != nil {
 		return fmt.Errorf("engine: %s %s: %w", what, dir, err)
 	}
 	b.unlock = append(b.unlock, unlock)

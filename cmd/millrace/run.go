@@ -17,7 +17,6 @@ import (
 	"millrace/engine"
 	"millrace/internal/admin"
 	"millrace/internal/cli"
-	"millrace/internal/vfs"
 	"millrace/segment"
 )
 
@@ -125,8 +124,8 @@ func (r *runner) startAdmin(src *source) (*admin.Server, error) {
 	}
 	web, err := admin.Start(r.adminOptions(src))
 	if errors.Is(err, syscall.EADDRINUSE) {
-		if lockHolder(filepath.Join(r.engine.DataDir, "lock")) > 0 { // the same command twice
-			return nil, r.explain(vfs.ErrLocked)
+		if lock := filepath.Join(r.engine.DataDir, "lock"); lockHolder(lock) > 0 { // the same command twice
+			return nil, inUse(&engine.InUseError{Lock: lock})
 		}
 		return nil, cli.Failed("the admin address %s is in use: choose another with --admin HOST:PORT", r.admin)
 	}
@@ -220,13 +219,13 @@ func diskFailure(err error) error {
 // explain turns what commonly goes wrong at start into words and a way out.
 func (r *runner) explain(err error) error {
 	dir := r.engine.DataDir
+	var refused *cli.Error
+	var locked *engine.InUseError
 	switch {
-	case errors.Is(err, vfs.ErrLocked):
-		who := "another broker"
-		if pid := lockHolder(filepath.Join(dir, "lock")); pid > 0 {
-			who = fmt.Sprintf("another broker (process %d)", pid)
-		}
-		return cli.Failed("the data directory %s is in use by %s: stop it, or choose another with --data", dir, who)
+	case errors.As(err, &refused): // a setting that only the stored metadata showed to be wrong
+		return refused
+	case errors.As(err, &locked):
+		return inUse(locked)
 	case errors.Is(err, engine.ErrOtherCluster):
 		return cli.Failed("%w\nStart without CLUSTER_ID (cluster.id), or choose another directory with --data", err)
 	case errors.Is(err, syscall.EADDRINUSE):
@@ -255,6 +254,18 @@ func (r *runner) explain(err error) error {
 			"whole data directory (docs/OPERATIONS.md, \"Starting after a kill\")", err, dir)
 	}
 	return cli.Failed("%w", err)
+}
+
+func inUse(e *engine.InUseError) error {
+	who, dir := "another broker", filepath.Dir(e.Lock)
+	if pid := lockHolder(e.Lock); pid > 0 {
+		who = fmt.Sprintf("another broker (process %d)", pid)
+	}
+	if e.Journal {
+		return cli.Failed("the journal's directory %s is in use by %s: stop it. A copy of its data directory needs a "+
+			"copy of the journal, too, and a journal.dir of its own", dir, who)
+	}
+	return cli.Failed("the data directory %s is in use by %s: stop it, or choose another with --data", dir, who)
 }
 
 func isDamage(err error) bool {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/engine"
 	"millrace/internal/cli"
 	"millrace/internal/vfs"
 )
@@ -28,7 +29,8 @@ func TestExplain(t *testing.T) {
 		code int
 		want string
 	}{
-		{fmt.Errorf("lock: %w", vfs.ErrLocked), cli.ExitFailed, dir + " is in use by another broker"},
+		{&engine.InUseError{Lock: "/second/lock"}, cli.ExitFailed, "data directory /second is in use by another"},
+		{&engine.InUseError{Lock: "/j/journal.lock", Journal: true}, cli.ExitFailed, "journal's directory /j is in"},
 		{fmt.Errorf("listener A: %w", syscall.EADDRINUSE), cli.ExitFailed, "Another program listens there"},
 		{fmt.Errorf("listener A: %w", syscall.EADDRNOTAVAIL), cli.ExitFailed, "no such address"},
 		{fmt.Errorf("listener A: %w", syscall.EACCES), cli.ExitFailed, "Ports below 1024"},

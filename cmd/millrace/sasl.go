@@ -189,7 +189,7 @@ func (s settings) firstUser(c *engine.Config) error {
 	_, errMeta := os.Stat(filepath.Join(c.DataDir, "meta.properties"))
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && errMeta == nil: // a careful operator deletes it after the first start
-		c.BootstrapLacks = err
+		c.BootstrapLacks = s.refuse(setFirstPassword, "%v", err)
 		return nil
 	case err != nil:
 		return s.refuse(setFirstPassword, "%v", err)

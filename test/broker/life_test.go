@@ -100,10 +100,11 @@ func TestStartProduceStopStart(t *testing.T) {
 // A second broker on the same data directory is refused, the first one is unharmed.
 func TestSecondBrokerRefused(t *testing.T) {
 	p := Start(t, "")
-	if _, err := Try(t, p.Dir); err == nil || !strings.Contains(err.Error(), "in use") {
+	if _, err := Try(t, p.Dir); err == nil || !strings.Contains(err.Error(), p.Dir+" is in use") {
 		t.Fatalf("second broker: %v", err)
 	}
-	if _, err := Try(t, "", "--set", "journal.dir="+p.Dir+"/journal"); err == nil || !strings.Contains(err.Error(), "in use") {
+	_, err := Try(t, "", "--set", "journal.dir="+p.Dir+"/journal")
+	if err == nil || !strings.Contains(err.Error(), p.Dir+"/journal is in use") {
 		t.Fatalf("another with the same journal.dir: %v", err)
 	}
 	must(t, client(t, p).Ping(within(t, 10*time.Second)))

@@ -6,6 +6,7 @@ import (
 	"crypto/sha512"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net"
 	"os"
@@ -234,5 +235,18 @@ func TestUsersOfACluster(t *testing.T) {
 		if _, err := conn.Read(make([]byte, 1)); err == nil || isTimeout(err) {
 			t.Errorf("broker %d: %v", i+1, err)
 		}
+	}
+}
+
+// The file may be deleted once the first user is stored. Before, its absence is a wrong setting, which no restart mends.
+func TestFirstPasswordIsMissing(t *testing.T) {
+	p := Start(t, "")
+	p.Stop(t)
+	args := saslArgs(t, pki.NewIssuer())
+	must(t, os.Remove(args[slices.Index(args, "--bootstrap-password-file")+1]))
+	_, err := Try(t, p.Dir, args...)
+	said := fmt.Sprint(err)
+	if !strings.Contains(said, "bootstrap.password.file=") || strings.Contains(said, "--data") {
+		t.Fatal(said)
 	}
 }
