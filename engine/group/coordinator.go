@@ -121,20 +121,31 @@ func (c *Coordinator) append(p *partition, records []Record, done func(protocol.
 	return b
 }
 
+// overdueRecords is how many of a group's records may be undecided beyond CommitTimeout.
+const overdueRecords = 4
+
 // appendAwaited is append for the record of a classic group for which JoinGroup or SyncGroup wait, whose clients may
 // have minutes of patience. After CommitTimeout done hears of a failure, though the record may yet be stored: the
-// group's next one takes its place.
-func (c *Coordinator) appendAwaited(p *partition, r Record, done func(protocol.Code)) {
-	over := false
+// group's next one takes its place. Members try again for as long as replicas are away, and each record is kept until
+// it is decided: beyond overdueRecords none is sent, and the failure comes as late.
+func (g *group) appendAwaited(r Record, done func(protocol.Code)) {
+	c, over := g.c, false
+	if g.overdue >= overdueRecords {
+		c.arm(&timer{fire: func() { done(protocol.CoordinatorNotAvailable) }}, c.o.CommitTimeout)
+		return
+	}
 	limit := &timer{fire: func() {
 		over = true
+		g.overdue++
 		done(protocol.RequestTimedOut)
 	}}
 	if c.o.CommitTimeout > 0 {
 		c.arm(limit, c.o.CommitTimeout)
 	}
-	c.append(p, []Record{r}, func(code protocol.Code) {
-		if c.timers.cancel(limit); !over {
+	c.append(g.home, []Record{r}, func(code protocol.Code) {
+		if c.timers.cancel(limit); over {
+			g.overdue--
+		} else {
 			done(code)
 		}
 	})

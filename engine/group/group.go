@@ -59,7 +59,8 @@ type group struct {
 
 	offsets *offsetStore
 
-	bytes int // held beside the offsets, by estimate
+	bytes   int // held beside the offsets, by estimate
+	overdue int // records of appendAwaited that are undecided beyond their time
 }
 
 // member is one member, or one that is to become it (pending).

@@ -302,7 +302,7 @@ func (g *group) replace(j *joining, m *member, id string) {
 			return
 		}
 		// Nothing changes but the id: no rebalance, only a record.
-		g.c.appendAwaited(g.home, g.record(nil), func(code protocol.Code) {
+		g.appendAwaited(g.record(nil), func(code protocol.Code) {
 			if g.dead || g.members[id] != m || g.generation != generation {
 				return
 			}

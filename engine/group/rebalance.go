@@ -114,7 +114,7 @@ func (g *group) complete() *batch {
 // not, SyncGroup says so, as in Kafka.
 func (g *group) storeIDs() {
 	generation := g.generation
-	g.c.appendAwaited(g.home, g.record(nil), func(code protocol.Code) {
+	g.appendAwaited(g.record(nil), func(code protocol.Code) {
 		if g.dead || g.state != CompletingRebalance || g.generation != generation {
 			return
 		}

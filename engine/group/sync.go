@@ -96,7 +96,7 @@ func (g *group) assign(req *kmsg.SyncGroupRequest) {
 	}
 	generation := g.generation
 	g.assigned = generation
-	g.c.appendAwaited(g.home, g.record(given), func(code protocol.Code) {
+	g.appendAwaited(g.record(given), func(code protocol.Code) {
 		// If the group went on to another rebalance, those who waited know already.
 		if g.dead || g.state != CompletingRebalance || g.generation != generation {
 			return

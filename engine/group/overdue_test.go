@@ -1,0 +1,24 @@
+package group
+
+import "testing"
+
+// While nothing is committed, members that try again and again do not make the group take ever more memory.
+func TestRecordsDoNotPileUp(t *testing.T) {
+	s := newStage(t, Defaults())
+	run := func(lines ...string) {
+		for _, line := range lines {
+			s.run(line)
+		}
+	}
+	run("set timeout=5s", "join a instance=i1 session=60000", "tick 6s", "hold")
+	for range 100 {
+		run("sync a instance=i1 assign=a:1", "tick 5s", "join a instance=i1 session=60000")
+	}
+	if len(s.onWay) > overdueRecords {
+		t.Errorf("%d records wait", len(s.onWay))
+	}
+	run("durable", "sync a instance=i1 assign=a:2")
+	if last := s.lines[len(s.lines)-1]; last != "a sync: NONE 2" {
+		t.Error(last)
+	}
+}
