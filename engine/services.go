@@ -264,7 +264,8 @@ func (l local) Read(offset, end int64, then func(batches []byte, ok bool)) {
 				r.Code = protocol.KafkaStorageError
 			}
 			if r.Code != protocol.None && !p.gone && p.Leads() {
-				c.log.Error("a coordinator's records cannot be read", "topic", p.topic.meta.Name,
+				const what = "a coordinator's records cannot be read"
+				c.seldom.Say(c.now.Mono, what, c.log.Error, what, "topic", p.topic.meta.Name,
 					"partition", p.tp.Partition, "offset", offset, "code", r.Code.String())
 			}
 			then(batches, r.Code == protocol.None) // none at all: compaction has left none up to end

@@ -100,6 +100,8 @@ type part struct {
 	open    bool   // a transaction without an end keeps it from having snapshots
 	paused  bool   // it is about to be another core's
 	left    bool   // it is another core's, or gone
+
+	retryAt clock.Instant // no snapshot of it is begun before
 }
 
 // loadWaiter is called when all partitions are loaded.

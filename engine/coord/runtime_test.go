@@ -167,6 +167,7 @@ type memLog struct {
 	unstable int64 // so many records at its end
 	full     bool
 	held     bool
+	damaged  bool
 	waits    []func()
 	read     int // batches, by anybody
 }
@@ -183,7 +184,7 @@ func (l *memLog) Read(offset, end int64, then func([]byte, bool)) {
 			l.read++
 		}
 	}
-	l.w.After(l.w.now.Mono, func() { then(b, true) })
+	l.w.After(l.w.now.Mono, func() { then(b, !l.damaged) })
 }
 
 func (l *memLog) Append(v batch.View, _ producer.Guard, committed func(protocol.Code)) (protocol.Code, bool) {
@@ -451,5 +452,22 @@ func TestRuntimeSnapshots(t *testing.T) {
 	w.run(time.Millisecond)
 	if _, err := w.disk.ReadFile("/data/groups/" + protocol.TopicID{7}.String() + "-0"); err == nil {
 		t.Error("the snapshot outlives its topic")
+	}
+}
+
+// A partition that cannot be read is always furthest behind. The others get their snapshots all the same.
+func TestRuntimeSnapshotsBesideDamage(t *testing.T) {
+	w := newWorld(t)
+	a := w.node()
+	a.own(0)
+	a.own(1)
+	w.run(time.Millisecond)
+	w.logs[0].damaged, w.logs[0].read = true, 0
+	for i := range 600 {
+		a.set(int32(i%3/2), "name", fmt.Sprint(i))
+		w.run(time.Millisecond)
+	}
+	if a.parts[1].covered == 0 || w.logs[0].read > 1 {
+		t.Errorf("the other's snapshot covers %d records, after %d reads of the damage", a.parts[1].covered, w.logs[0].read)
 	}
 }

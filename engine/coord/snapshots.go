@@ -29,7 +29,7 @@ const (
 	snapshotAll = 4
 	// snapshotLeast: less than this part of it is not worth a snapshot.
 	snapshotLeast = 32
-	// snapshotPause follows a failure for want of space.
+	// snapshotPause follows a failure for want of space, and a log that could not be read.
 	snapshotPause = clock.Instant(60_000_000_000)
 )
 
@@ -77,12 +77,12 @@ func (r *Runtime) snapshot() {
 
 // snapshotDue is the partition with the most log behind its snapshot, if that is too much.
 func (r *Runtime) snapshotDue() *part {
-	files, each := int64(0), r.o.SnapshotEach
+	files, each, now := int64(0), r.o.SnapshotEach, r.core.Now().Mono
 	var most *part
 	for _, i := range slices.Sorted(maps.Keys(r.parts)) {
 		p := r.parts[i]
 		files += p.size
-		may := p.ready && !p.open && !p.paused && p.log.Marks().LastStable > p.covered
+		may := p.ready && !p.open && !p.paused && p.log.Marks().LastStable > p.covered && now >= p.retryAt
 		if may && p.behind >= each/snapshotLeast && (most == nil || p.behind > most.behind) {
 			most = p
 		}
@@ -138,7 +138,9 @@ func (r *Runtime) gather(j *snapshotJob) {
 	}
 	j.p.log.Read(j.next, end, func(batches []byte, ok bool) {
 		switch {
-		case j.p.left || j.p.paused || !ok || r.core.Draining() || j.p.log.Marks().Purge.Overtakes(j.next, j.purge):
+		case !ok: // else it would be the one that is due for ever, and no other get its turn
+			j.p.retryAt, r.snaps.of = r.core.Now().Mono+snapshotPause, nil
+		case j.p.left || j.p.paused || r.core.Draining() || j.p.log.Marks().Purge.Overtakes(j.next, j.purge):
 			r.snaps.of = nil
 		case len(batches) == 0 && !j.ends && j.snap.Open():
 			j.next, j.ends = j.end, true
