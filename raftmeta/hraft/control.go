@@ -33,6 +33,7 @@ type Request struct {
 type Beat struct {
 	raftmeta.Heartbeat
 	Last uint64
+	Full bool // its disk nearly is
 }
 
 // Joining asks to be a member.
@@ -174,7 +175,8 @@ func (n *Node) Heartbeat(h raftmeta.Heartbeat, done func(raftmeta.Lease, error))
 			done(raftmeta.Lease{}, raftmeta.ErrNoLeader)
 			return
 		}
-		a, err := n.askOf(id, &Request{Heartbeat: &Beat{h, n.raft().LastIndex()}}, peerport.Patience)
+		beat := &Beat{h, n.raft().LastIndex(), n.nearlyFull()}
+		a, err := n.askOf(id, &Request{Heartbeat: beat}, peerport.Patience)
 		lease := cmp.Or(a, new(Answer)).Lease
 		if lease.Majority != 0 {
 			n.ahead.Store(h.Wall - lease.Majority)

@@ -206,22 +206,6 @@ func newQuorum(o Options, r *raft.Raft, f *fsm, spare *spareFS) *Quorum {
 	return q
 }
 
-// openSnapshots opens them. The library makes a file to see that it may: on a full disk a
-// spare one makes room for that moment.
-func openSnapshots(o Options, words *logger) (*raft.FileSnapshotStore, error) {
-	snaps, err := raft.NewFileSnapshotStoreWithLogger(o.Dir, 2, words)
-	if err == nil {
-		return snaps, nil
-	}
-	spare := newSpareFS(o.Dir, o.SegmentBytes)
-	if left, e := vfs.OS().Free(o.Dir); e != nil || left >= MinFree || !spare.yield() {
-		return nil, err
-	}
-	snaps, err = raft.NewFileSnapshotStoreWithLogger(o.Dir, 2, words)
-	_ = spare.refill()
-	return snaps, err
-}
-
 // newRaft starts the library. When term or vote cannot be written it panics, and when the log does not reach back
 // to a snapshot that it can read: these are errors here.
 func newRaft(l *latch, c *raft.Config, f raft.FSM, logs raft.LogStore, stable raft.StableStore,

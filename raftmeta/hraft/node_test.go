@@ -348,3 +348,50 @@ func TestTransferToWhoIsAway(t *testing.T) {
 	_ = r.nodes[first].Load().raft().LeadershipTransferToServer(away.ID, away.Address).Error() // it times out
 	r.agree(raftmeta.SetFeatures{})
 }
+
+// Each election takes room in the log: a lead that went round for days would use up the last of it.
+func TestLeadStaysWhileAllDisksAreFull(t *testing.T) {
+	r := newTrio(t)
+	var full [3]atomic.Bool
+	var offers offerCount
+	for i := range 3 {
+		r.c[i].Controller.Session, r.o[i].Log = time.Second, slog.New(slog.NewTextHandler(&offers, nil))
+		r.o[i].free = func() (int64, error) {
+			if full[i].Load() {
+				return MinFree - 1, nil
+			}
+			return MinFree, nil
+		}
+	}
+	r.start(0, 1, 2).agree(raftmeta.RegisterBroker{ID: 1})
+	beat := func() {
+		for i := range 3 {
+			done := make(chan struct{})
+			r.nodes[i].Load().Heartbeat(raftmeta.Heartbeat{}, func(raftmeta.Lease, error) { close(done) })
+			<-done
+		}
+	}
+	first := r.leader()
+	full[(first+1)%3].Store(true)
+	full[(first+2)%3].Store(true)
+	beat()
+	full[first].Store(true)
+	end := time.Now().Add(4 * time.Second) // a leader looks at its disk once a second
+	r.until("some looks", func() bool { beat(); return time.Now().After(end) })
+	if offers.Load() > 0 {
+		t.Fatal("the lead was offered to who has no room")
+	}
+	roomy := (r.leader() + 2) % 3
+	full[roomy].Store(false)
+	r.until("a leader with room", func() bool { beat(); return r.leader() == roomy })
+}
+
+// offerCount counts the offers of the lead in a log.
+type offerCount struct{ atomic.Int32 }
+
+func (c *offerCount) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), "another voter is asked to lead") {
+		c.Add(1)
+	}
+	return len(line), nil
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -24,6 +25,7 @@ type office struct {
 	term       uint64                 // of that
 	verified   time.Time              // when a majority last said that it leads
 	progress   map[raft.ServerID]raftmeta.Server
+	full       map[raft.ServerID]bool // by their last heartbeats
 
 	members sync.Mutex    // one change of them at a time
 	last    raft.ServerID // the last leader that the loop saw
@@ -63,21 +65,24 @@ func (n *Node) govern() {
 }
 
 // resignIfFull hands the lead on while the disk is nearly full: this node would refuse the commands of all brokers
-// (I6), at last those by which partitions fail over. It does so seldom, since the others may have no room either.
+// (I6), at last those by which partitions fail over. Not to one that has no room either: each election takes some of
+// the last that there is, and disks may be full for days.
 func (n *Node) resignIfFull() {
 	o := &n.office
 	if !n.inOffice() || time.Now().Before(o.stays) {
 		return
 	}
 	o.stays = time.Now().Add(time.Second)
-	if left, err := n.o.free(); err != nil || left >= MinFree {
+	if !n.nearlyFull() {
 		return
 	}
-	o.stays = time.Now().Add(40 * n.c.Timeout)
+	o.mu.Lock()
+	full := maps.Clone(o.full)
+	o.mu.Unlock()
 	all := n.servers()
 	next := 1 + slices.IndexFunc(all, func(s raft.Server) bool { return s.ID == n.server().ID })
 	for _, s := range slices.Concat(all[next:], all[:next]) { // in a ring, so that it comes to one with room
-		if s.Suffrage != raft.Voter || s.ID == n.server().ID {
+		if s.Suffrage != raft.Voter || s.ID == n.server().ID || full[s.ID] {
 			continue
 		}
 		c, err := n.dial(s.ID, peerport.Raft, raftmeta.Route{}) // the library would as soon choose one that is away
@@ -85,11 +90,17 @@ func (n *Node) resignIfFull() {
 			continue
 		}
 		_ = c.Close()
+		o.stays = time.Now().Add(40 * n.c.Timeout)
 		n.o.Log.Warn("the disk is nearly full: another voter is asked to lead the quorum", "dir", n.o.Dir)
 		if n.await(n.raft().LeadershipTransferToServer(s.ID, s.Address)) == nil {
 			return
 		}
 	}
+}
+
+func (n *Node) nearlyFull() bool {
+	left, err := n.o.free()
+	return err == nil && left < MinFree
 }
 
 // takeOffice begins once all that earlier leaders agreed on is applied.
@@ -102,7 +113,10 @@ func (n *Node) takeOffice(predecessor protocol.NodeID) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.controller, o.term = controller.New(n.c.Controller, now()), term
-	o.progress = map[raft.ServerID]raftmeta.Server{}
+	o.progress, o.full = map[raft.ServerID]raftmeta.Server{}, map[raft.ServerID]bool{}
+	if heard := time.Now().Add(n.c.Controller.Session); o.stays.Before(heard) {
+		o.stays = heard // by then all that live have told of their disks
+	}
 	if b := n.Image().Broker(predecessor); b != nil { // it has been silent for an election
 		o.controller.Suspect(now(), n.Image(), raftmeta.Member{ID: b.ID, Epoch: b.Epoch}, n.c.Controller.Session/2)
 		go n.probe(predecessor)
@@ -172,7 +186,7 @@ func (n *Node) heard(from peerport.Hello, h *Beat) (raftmeta.Lease, error) {
 	if s.End, s.Heard = int64(h.Last)+1, at.UnixMilli(); h.Last >= r.CommitIndex() {
 		s.CaughtUp = s.Heard
 	}
-	o.progress[id] = s
+	o.progress[id], o.full[id] = s, h.Full
 	if !n.Image().Broker(from.Node).Active() {
 		defer n.wake()
 	}

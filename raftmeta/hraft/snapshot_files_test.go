@@ -1,0 +1,34 @@
+package hraft
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hashicorp/raft"
+)
+
+// What a failed snapshot has left goes, but not while another is written, whose files have names of the same kind.
+func TestFailedSnapshotsLeaveNothing(t *testing.T) {
+	o := Options{Dir: t.TempDir()}
+	snaps, err := openSnapshots(o, &logger{to: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	left := filepath.Join(o.Dir, "snapshots", "1-5-0.tmp")
+	_, net := raft.NewInmemTransport("")
+	own, errOwn := snaps.Create(1, 7, 1, raft.Configuration{}, 1, net)
+	sent, errSent := snaps.Create(1, 9, 1, raft.Configuration{}, 1, net)
+	for _, err := range []error{errOwn, errSent, os.Mkdir(left, 0o700), own.Close(), own.Close(), sent.Close()} {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if list, err := snaps.List(); len(list) != 2 {
+		t.Errorf("%d snapshots: %v", len(list), err)
+	}
+	if _, err := os.Stat(left); err == nil {
+		t.Error("it is still there")
+	}
+}
