@@ -354,3 +354,15 @@ func TestProducersAndEpochsAreDescribed(t *testing.T) {
 		t.Errorf("%+v", dir)
 	}
 }
+
+// A client that waits for a topic which cannot be made asks for days: the quorum does not hear of it.
+func TestRefusedFirstUseProposesNothing(t *testing.T) {
+	r := newRigWith(t, 1, func(cfg *Config) { cfg.Static = map[string]string{"default.replication.factor": "3"} })
+	before := r.quorum.Image().Index()
+	ask := &kmsg.MetadataRequest{Version: 12, AllowAutoTopicCreation: true,
+		Topics: []kmsg.MetadataRequestTopic{{Topic: new("new")}}}
+	r.says(r.ask(r.connect(0), ask), protocol.InvalidReplicationFactor)
+	if n := r.quorum.Image().Index() - before; n > 0 {
+		t.Errorf("%d entries", n)
+	}
+}

@@ -32,6 +32,10 @@ func (k *Cluster) Metadata(rq *request.Request, req *kmsg.MetadataRequest) {
 		rq.Mutate(len(t.Replicas), false)
 		cmd.Topics = append(cmd.Topics, t)
 	}
+	if len(cmd.Topics) == 0 { // clients ask again and again: the quorum's log has no use for that
+		k.answerMetadata(rq, req, refused)
+		return
+	}
 	k.core.Propose(cmd, func(o raftmeta.Outcome, err error) {
 		for i := range cmd.Topics {
 			code := protocol.LeaderNotAvailable // retriable: the quorum did not decide, or the brokers have left
