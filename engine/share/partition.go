@@ -1,6 +1,7 @@
 package share
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -45,7 +46,7 @@ type Batch struct {
 type Write struct {
 	Ticket   uint64
 	Start    int64
-	Complete int32 // records in flight that are settled
+	Complete int32 // records in flight that are settled, −1: too many to tell
 	Batches  []Batch
 }
 
@@ -181,10 +182,14 @@ func (p *Partition) write(batches []Batch) *Write {
 		return nil
 	}
 	w := &Write{Ticket: p.ticket, Start: p.start}
+	settled := int64(0)
 	for i := range p.spans {
 		if p.spans[i].state.settled() {
-			w.Complete += int32(p.spans[i].size())
+			settled += int64(p.spans[i].size())
 		}
+	}
+	if w.Complete = int32(settled); settled > math.MaxInt32 { // a gap that compaction has left
+		w.Complete = -1
 	}
 	for _, b := range batches {
 		if n := len(w.Batches); n > 0 {

@@ -60,8 +60,8 @@ func (s *State) Guard(b Batch, anew bool, now int64) Guard {
 		g = guard{token: s.given, epoch: b.Epoch, lowest: b.BaseSeq}
 	case b.Epoch > g.epoch:
 		g.epoch, g.lowest = b.Epoch, b.BaseSeq
-	case b.Epoch == g.epoch:
-		g.lowest = min(g.lowest, b.BaseSeq)
+	case b.Epoch == g.epoch && follows(g.lowest, b.BaseSeq):
+		g.lowest = b.BaseSeq
 	}
 	g.anew, g.since, g.takers = anew, now, g.takers+1
 	s.guards[b.PID] = g
@@ -70,6 +70,9 @@ func (s *State) Guard(b Batch, anew bool, now int64) Guard {
 	}
 	return g.token
 }
+
+// follows says that a sequence comes after another, also across the wrap.
+func follows(seq, other int32) bool { return seq != other && step(seq, -other) < 1<<30 }
 
 // When all places are taken, guards give way that nobody has asked for in guardPatience: a client that still wants its
 // batch stored sends it again far sooner. They are looked through once in guardSweeps. Both in ms.
@@ -136,7 +139,7 @@ func (s *State) guarded(b *Batch, fresh bool, token Guard) Code {
 		return NeedsGuard
 	case g.token != token&^guardAnew:
 		return NotInTxn
-	case b.BaseSeq > g.lowest, g.anew && fresh && b.BaseSeq != 0:
+	case follows(b.BaseSeq, g.lowest), g.anew && fresh && b.BaseSeq != 0:
 		return OutOfOrder
 	}
 	return Accept

@@ -2,6 +2,7 @@ package producer
 
 import (
 	"bytes"
+	"math"
 	"math/rand/v2"
 	"testing"
 )
@@ -253,5 +254,16 @@ func TestAbandonedGuardsMakeRoom(t *testing.T) {
 	}
 	if got := s.Check(retried, kept, 0).Code; got != Accept {
 		t.Error("the one in use:", got)
+	}
+}
+
+// The second batch of a transaction may have the lower sequence: it has wrapped.
+func TestGuardAcrossTheWrap(t *testing.T) {
+	var s State
+	first, second := txnBatch(1, 0, math.MaxInt32, 0), txnBatch(1, 0, 0, 0)
+	g := s.Guard(first, false, 0)
+	s.Guard(second, false, 0)
+	if a, b := s.Check(first, g, 0).Code, s.Check(second, g, 0).Code; a != Accept || b != OutOfOrder {
+		t.Error(a, b)
 	}
 }
