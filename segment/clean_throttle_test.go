@@ -1,9 +1,12 @@
 package segment
 
 import (
+	"log/slog"
+	"syscall"
 	"testing"
 	"time"
 
+	"millrace/internal/vfs"
 	"millrace/protocol"
 )
 
@@ -214,5 +217,41 @@ func TestCleanersTakeTurns(t *testing.T) {
 	}
 	if !c.take(1, 2) || c.take(2, 2) {
 		t.Fatal("two of two")
+	}
+}
+
+// Wherever in a round the descriptors run out, what it has written does not stay on the disk.
+func TestCleanerWithoutDescriptors(t *testing.T) {
+	for skip := 0; ; skip++ {
+		cfg := DefaultCleaner()
+		cfg.BackoffMillis = 100
+		w := cleanOne(t, cfg)
+		faults := vfs.Faulty(w.fs)
+		w.stop()
+		w.use = faults
+		w.open()
+		s := w.shards[0]
+		s.o.Log = slog.New(slog.DiscardHandler)
+		s.ConfigureCleaner(cfg)
+		until := func(done func(CleanerStats) bool) {
+			for i := 0; !done(s.Stats().Cleaner); i++ {
+				if i > 100_000 || s.Err() != nil {
+					t.Fatalf("after %d calls: no end: %v", skip, s.Err())
+				}
+				w.now.Mono += 49e6
+				w.turn()
+				w.perform(len(w.waiting))
+			}
+		}
+		const opening = vfs.CallOpen | vfs.CallRead | vfs.CallSyncDir
+		faults.Add(&vfs.Rule{Calls: opening, Name: "/t1-0", Err: syscall.EMFILE, Skip: skip, Count: 6})
+		until(func(st CleanerStats) bool { return st.Runs > 0 })
+		failed := s.Stats().Cleaner.Failed
+		faults.Clear()
+		w.settle()
+		w.files()
+		if w.stop(); failed == 0 && skip > 20 {
+			return
+		}
 	}
 }

@@ -3,7 +3,6 @@ package segment
 import (
 	"slices"
 
-	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/segment/beside"
 	"millrace/segment/checksum"
@@ -65,7 +64,7 @@ func (rd *reader) indexLoaded(g *seg, res beside.Loaded) {
 		rd.failSearches(g, res.TimesErr)
 	}
 	code := protocol.None
-	if res.Err != nil && !vfs.NoSpace(res.Err) {
+	if res.Err != nil { // also for want of descriptors: the client pauses before it asks again, a reading would not
 		code = protocol.KafkaStorageError
 	}
 	rd.wake(g, nil, code)

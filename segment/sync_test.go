@@ -83,3 +83,18 @@ func TestFailedSyncOfARemoval(t *testing.T) {
 	faults.Clear()
 	r.failsWith(syscall.EIO)
 }
+
+// A reader whose index cannot be opened hears of it; else it would have it tried again at once, and again.
+func TestIndexWithoutDescriptors(t *testing.T) {
+	r, faults := newWritten(t, Fsync)
+	r.stop()
+	r.open()
+	r.settle()
+	faults.Add(&vfs.Rule{Calls: vfs.CallOpen | vfs.CallRead, Name: partdir.Sums, Err: syscall.EMFILE, Count: 100})
+	l := r.log(firstTP)
+	res := r.await(homeOf(l), homeOf(l).Read(l, 3, 4, 1, false))
+	if r.take(homeOf(l), res); res.Code != protocol.KafkaStorageError || l.Damaged() {
+		t.Errorf("%v, damaged: %v", res.Code, l.Damaged())
+	}
+	r.stop()
+}

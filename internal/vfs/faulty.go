@@ -1,9 +1,11 @@
 package vfs
 
 import (
+	"errors"
 	"io/fs"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"millrace/internal/invariant"
@@ -164,13 +166,13 @@ func (f *Faults) SyncDir(dir string) error { return f.sync(CallSyncDir, opSyncDi
 
 func (f *Faults) SyncFS(dir string) error { return f.sync(CallSyncFS, opSyncFS, dir, f.FS.SyncFS) }
 
-// sync guards a call that opens a directory first: that is where its name can be at fault.
+// sync guards a call that opens a directory first: that is where its name can be at fault, or descriptors run out.
 func (f *Faults) sync(call Call, what, dir string, act func(dir string) error) error {
 	_, err := f.fault(call, dir)
 	switch {
 	case err == nil:
 		return act(dir)
-	case OfName(err):
+	case OfName(err), errors.Is(err, syscall.EMFILE):
 		what = "open"
 	}
 	return pathError(what, dir, err)

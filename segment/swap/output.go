@@ -156,10 +156,9 @@ func (o *Output) Abort() {
 	_ = o.Discard(o.base, o.gen)
 }
 
-// Discard removes the files of a new segment that nobody wants any more.
-func (p *Place) Discard(base int64, gen uint64) error {
-	return p.in(func() error { return remove(p.Files, p.Dir, base, gen) })
-}
+// Discard removes the files of a new segment that nobody wants any more. No other log has files of that generation, so
+// it does not ask whose the directory is: that takes a descriptor, for want of which the round may have failed.
+func (p *Place) Discard(base int64, gen uint64) error { return remove(p.Files, p.Dir, base, gen) }
 
 func remove(files vfs.FS, dir string, base int64, gen uint64) error {
 	for _, ending := range partdir.Endings {

@@ -47,17 +47,17 @@ func (p *Place) Open(src compact.Source, side beside.Reader) (compact.File, chec
 // Commit makes the names of a group's files durable, and then says in the manifest that they
 // are the log's (the commit point of the swap). If there was no room to say so, the files go.
 func (p *Place) Commit(w *Swap, edits ...manifest.Edit) error {
-	if err := p.in(func() error { return p.Files.SyncDir(p.Dir) }); err != nil {
-		return fmt.Errorf("%w %s: %w", ErrOutput, p.Dir, err)
+	void, err := true, p.in(func() error { return p.Files.SyncDir(p.Dir) })
+	if err == nil {
+		void, err = p.Manifest.Commit(edits...)
 	}
-	void, err := p.Manifest.Commit(edits...)
 	if err == nil {
 		return nil
 	}
 	if w != nil && vfs.NoSpace(err) && void {
 		_ = p.Discard(w.Segment.Base, w.Generation)
 	}
-	return fmt.Errorf("%w: %w", ErrOutput, err)
+	return fmt.Errorf("%w %s: %w", ErrOutput, p.Dir, err)
 }
 
 // Put gives the new segment's files their names, and takes those of the old ones away.
