@@ -175,7 +175,7 @@ func (n *Node) Heartbeat(h raftmeta.Heartbeat, done func(raftmeta.Lease, error))
 			done(raftmeta.Lease{}, raftmeta.ErrNoLeader)
 			return
 		}
-		beat := &Beat{h, n.raft().LastIndex(), n.nearlyFull()}
+		beat := &Beat{h, n.raft().LastIndex(), n.o.nearlyFull()}
 		a, err := n.askOf(id, &Request{Heartbeat: beat}, peerport.Patience)
 		lease := cmp.Or(a, new(Answer)).Lease
 		if lease.Majority != 0 {

@@ -121,7 +121,18 @@ func Open(o Options) (*Quorum, error) {
 	}
 	q.store, q.spare = st, st.fs
 	_, _ = q.low() // puts space aside
+	if q.snapshotDue(o) {
+		_ = q.Snapshot() // else the timer tries again, and tells of it
+	}
 	return q, nil
+}
+
+// snapshotDue is asked at a start. The library looks only after a minute, and a broker that is killed sooner, again and
+// again, would have more to replay each time, until no start is quick enough. The last room of a disk is
+// for the start itself.
+func (q *Quorum) snapshotDue(o Options) bool {
+	last, _ := strconv.ParseUint(q.raft.Stats()["last_snapshot_index"], 10, 64)
+	return q.raft.AppliedIndex() >= last+o.SnapshotEvery && !o.nearlyFull()
 }
 
 // openGuarded opens the log, whose library may panic, and tells of some failures only by a message.
@@ -141,6 +152,11 @@ func openGuarded(o Options, l *latch) (*store, error) {
 		return nil, fmt.Errorf("hraft: %s: %w", o.Dir, err)
 	}
 	return st, nil
+}
+
+func (o *Options) nearlyFull() bool {
+	left, err := o.free()
+	return err == nil && left < MinFree
 }
 
 func (o *Options) defaults() {

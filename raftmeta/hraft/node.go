@@ -100,6 +100,9 @@ func Join(ctx context.Context, o Options, c Cluster) (*Node, error) {
 		}
 		return nil, fmt.Errorf("hraft: %s: %w", o.Dir, err)
 	}
+	if in := n.run.Load(); in.snapshotDue(o) {
+		_ = n.await(in.raft.Snapshot()) // as in Open
+	}
 	if o.OnImage != nil {
 		n.fsm.onImage.Store(&o.OnImage)
 	}

@@ -73,7 +73,7 @@ func (n *Node) resignIfFull() {
 		return
 	}
 	o.stays = time.Now().Add(time.Second)
-	if !n.nearlyFull() {
+	if !n.o.nearlyFull() {
 		return
 	}
 	o.mu.Lock()
@@ -96,11 +96,6 @@ func (n *Node) resignIfFull() {
 			return
 		}
 	}
-}
-
-func (n *Node) nearlyFull() bool {
-	left, err := n.o.free()
-	return err == nil && left < MinFree
 }
 
 // takeOffice begins once all that earlier leaders agreed on is applied.

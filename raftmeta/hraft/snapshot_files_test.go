@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"millrace/raftmeta"
 )
 
 // What a failed snapshot has left goes, but not while another is written, whose files have names of the same kind.
@@ -30,5 +32,21 @@ func TestFailedSnapshotsLeaveNothing(t *testing.T) {
 	}
 	if _, err := os.Stat(left); err == nil {
 		t.Error("it is still there")
+	}
+}
+
+// A broker that never lives until the library's timer would replay more at each start.
+func TestShortLivesLeaveASnapshot(t *testing.T) {
+	o := options(t, t.TempDir())
+	o.SnapshotEvery, o.Trailing = 16, 8
+	for range 10 {
+		q := mustOpen(t, o)
+		must(t, q, raftmeta.RegisterBroker{ID: 1})
+		if err := q.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if list, err := os.ReadDir(filepath.Join(o.Dir, "snapshots")); len(list) == 0 {
+		t.Error("there is none", err)
 	}
 }
