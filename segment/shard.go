@@ -384,7 +384,7 @@ func (s *Shard) AdmitMarker(bytes int) Admission {
 	switch {
 	case s.err != nil:
 		return Dead
-	case !s.j.HasRoom(s.j.Need(int64(bytes))), s.lastRoom(bytes),
+	case !s.j.HasRoom(s.j.Need(int64(bytes))), s.lastRoom(bytes), s.recoveryBacklog(),
 		!s.mem.roomFor(int64(bytes), false) && len(s.mem.reserve) < reserveBufs/2:
 		return Full
 	}

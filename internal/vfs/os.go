@@ -132,10 +132,13 @@ func (osFS) ReadFile(name string) ([]byte, error) { return os.ReadFile(name) }
 // WriteFile replaces name atomically and durably.
 func (o osFS) WriteFile(name string, parts ...[]byte) error { return writeFile(o, name, parts) }
 
+// Temporary ends the name that a file has until WriteFile is done with it. A kill leaves it.
+const Temporary = ".tmp"
+
 // writeFile is the dance that every FS does for WriteFile. Two writers of one name
 // at once are not provided for.
 func writeFile(f FS, name string, parts [][]byte) error {
-	temp := name + ".tmp"
+	temp := name + Temporary
 	if err := f.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

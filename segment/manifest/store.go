@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -116,7 +117,7 @@ func (s *Store) Commit(edits ...Edit) (void bool, err error) {
 }
 
 // Complete makes the checkpoints of an opening, which all cores have written, the base of a
-// start, and removes those of earlier ones.
+// start, and removes those of earlier ones, whole or not.
 func (s *Store) Complete(openEpoch uint64) error {
 	if _, err := s.Commit(completed(openEpoch)); err != nil {
 		return err
@@ -126,7 +127,7 @@ func (s *Store) Complete(openEpoch uint64) error {
 		return fmt.Errorf("segment: list checkpoints: %w", err)
 	}
 	for _, name := range names {
-		epoch, ok := ParseCheckpointName(name)
+		epoch, ok := ParseCheckpointName(strings.TrimSuffix(name, vfs.Temporary))
 		if !ok || epoch >= openEpoch {
 			continue
 		}
