@@ -1,14 +1,17 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/admin"
 	"millrace/protocol"
+	"millrace/raftmeta"
 )
 
 // newAdminRig is a rig with a connection to the last core.
@@ -364,5 +367,27 @@ func TestRefusedFirstUseProposesNothing(t *testing.T) {
 	r.says(r.ask(r.connect(0), ask), protocol.InvalidReplicationFactor)
 	if n := r.quorum.Image().Index() - before; n > 0 {
 		t.Errorf("%d entries", n)
+	}
+}
+
+// More topics may have been deleted since the last start than one command can name.
+func TestPurgeOfManyTopics(t *testing.T) {
+	r := newRig(t, 1)
+	b := &Broker{cfg: Defaults(), quorum: raftmeta.NewLocal(r.quorum.Image(), nil)}
+	var made raftmeta.CreateTopics
+	var gone raftmeta.DeleteTopics
+	for i := range purgeEach + 1 {
+		id := protocol.TopicID{1, byte(i), byte(i >> 8)}
+		made.Topics = append(made.Topics,
+			raftmeta.NewTopic{ID: id, Name: strconv.Itoa(i), Replicas: [][]protocol.NodeID{{b.cfg.NodeID}}})
+		gone.IDs = append(gone.IDs, id)
+	}
+	if err := errors.Join(b.ask(made), b.ask(gone)); err != nil {
+		t.Fatal(err)
+	}
+	b.opened = b.quorum.Image()
+	err := b.purge()
+	if img := b.quorum.Image(); err != nil || img.Index() != b.opened.Index()+2 || len(img.DeletedTopics()) > 0 {
+		t.Errorf("%d commands leave %d: %v", img.Index()-b.opened.Index(), len(img.DeletedTopics()), err)
 	}
 }

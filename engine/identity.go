@@ -278,6 +278,9 @@ func (b *Broker) finalize() error {
 	return b.ask(raftmeta.SetFeatures{Features: missing})
 }
 
+// purgeEach topics are named in one command. All of a long run may be more than the quorum takes.
+const purgeEach = 4096
+
 // purge tells the cluster that nothing is left here of topics deleted before this start:
 // opening storage removed it.
 func (b *Broker) purge() error {
@@ -287,10 +290,12 @@ func (b *Broker) purge() error {
 			ids = append(ids, d.ID)
 		}
 	}
-	if len(ids) == 0 {
-		return nil
+	for some := range slices.Chunk(ids, purgeEach) {
+		if err := b.ask(raftmeta.Purged{Broker: b.cfg.NodeID, IDs: some}); err != nil {
+			return err
+		}
 	}
-	return b.ask(raftmeta.Purged{Broker: b.cfg.NodeID, IDs: ids})
+	return nil
 }
 
 func deletedTopics(img *raftmeta.Image) map[protocol.TopicID]bool {

@@ -61,6 +61,8 @@ func (c *Coordinator) initialize(tok coord.Token, k Key, epoch int32, start int6
 		code = protocol.FencedStateEpoch
 	case e == nil && c.bytes+entryCost > c.o.Memory:
 		code = protocol.CoordinatorNotAvailable
+		const what = "share groups get no further partitions: delete those that nobody uses, or raise memory.bytes"
+		c.seldom.Say(c.now.Mono, what, c.o.Log.Warn, what, "group", k.Group, "limit_bytes", c.o.Memory)
 	}
 	if code != protocol.None {
 		answer(code)
