@@ -33,8 +33,17 @@ type Request struct {
 type Beat struct {
 	raftmeta.Heartbeat
 	Last uint64
-	Full bool // its disk nearly is
+	Want Want
 }
+
+// Want is how short of room a node is, by what it would refuse as the leader (I6).
+type Want uint8
+
+const (
+	wantsNothing Want = iota
+	wantsRoom         // it refuses what makes the image grow
+	wantsSpares       // it refuses all
+)
 
 // Joining asks to be a member.
 type Joining struct{ Votes bool }
@@ -175,7 +184,7 @@ func (n *Node) Heartbeat(h raftmeta.Heartbeat, done func(raftmeta.Lease, error))
 			done(raftmeta.Lease{}, raftmeta.ErrNoLeader)
 			return
 		}
-		beat := &Beat{h, n.raft().LastIndex(), n.o.nearlyFull()}
+		beat := &Beat{h, n.raft().LastIndex(), n.want()}
 		a, err := n.askOf(id, &Request{Heartbeat: beat}, peerport.Patience)
 		lease := cmp.Or(a, new(Answer)).Lease
 		if lease.Majority != 0 {

@@ -440,7 +440,7 @@ func (q *Quorum) encode(cmd raftmeta.Command, low bool, left int64) ([]byte, err
 	case raftmeta.CreateTopics, raftmeta.AddPartitions:
 		return nil, full
 	}
-	if q.spare == nil || q.spare.left.Load() > 1 && int64(len(b)) < q.spare.over/2 {
+	if q.spare == nil || !q.spare.spent() && int64(len(b)) < q.spare.over/2 {
 		return b, nil
 	}
 	return nil, full

@@ -381,7 +381,13 @@ func TestLeadStaysWhileAllDisksAreFull(t *testing.T) {
 	if offers.Load() > 0 {
 		t.Fatal("the lead was offered to who has no room")
 	}
-	roomy := (r.leader() + 2) % 3
+	spent := r.leader()
+	r.until("a leader with spare files", func() bool {
+		r.nodes[spent].Load().store.fs.left.Store(1)
+		beat()
+		return r.leader() != spent
+	})
+	roomy := 3 - spent - r.leader()
 	full[roomy].Store(false)
 	r.until("a leader with room", func() bool { beat(); return r.leader() == roomy })
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -25,10 +24,11 @@ type office struct {
 	term       uint64                 // of that
 	verified   time.Time              // when a majority last said that it leads
 	progress   map[raft.ServerID]raftmeta.Server
-	full       map[raft.ServerID]bool // by their last heartbeats
+	wants      map[raft.ServerID]Want // by their last heartbeats
 
 	members sync.Mutex    // one change of them at a time
 	last    raft.ServerID // the last leader that the loop saw
+	since   time.Time     // the loop took office
 	stays   time.Time     // until then the loop does not look at the disk
 }
 
@@ -65,7 +65,7 @@ func (n *Node) govern() {
 }
 
 // resignIfFull hands the lead on while the disk is nearly full: this node would refuse the commands of all brokers
-// (I6), at last those by which partitions fail over. Not to one that has no room either: each election takes some of
+// (I6), at last those by which partitions fail over. Only to one that is better off: each election takes some of
 // the last that there is, and disks may be full for days.
 func (n *Node) resignIfFull() {
 	o := &n.office
@@ -73,16 +73,14 @@ func (n *Node) resignIfFull() {
 		return
 	}
 	o.stays = time.Now().Add(time.Second)
-	if !n.o.nearlyFull() {
+	own := n.want()
+	if own == wantsNothing {
 		return
 	}
-	o.mu.Lock()
-	full := maps.Clone(o.full)
-	o.mu.Unlock()
 	all := n.servers()
 	next := 1 + slices.IndexFunc(all, func(s raft.Server) bool { return s.ID == n.server().ID })
 	for _, s := range slices.Concat(all[next:], all[:next]) { // in a ring, so that it comes to one with room
-		if s.Suffrage != raft.Voter || s.ID == n.server().ID || full[s.ID] {
+		if s.Suffrage != raft.Voter || s.ID == n.server().ID || !n.betterOff(s.ID, own) {
 			continue
 		}
 		c, err := n.dial(s.ID, peerport.Raft, raftmeta.Route{}) // the library would as soon choose one that is away
@@ -98,6 +96,27 @@ func (n *Node) resignIfFull() {
 	}
 }
 
+func (n *Node) want() Want {
+	switch {
+	case !n.o.nearlyFull():
+		return wantsNothing
+	case n.store.fs.spent():
+		return wantsSpares
+	}
+	return wantsRoom
+}
+
+// betterOff takes it for granted of a voter that has said nothing for a session.
+func (n *Node) betterOff(id raft.ServerID, own Want) bool {
+	o := &n.office
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if want, heard := o.wants[id]; heard {
+		return want < own
+	}
+	return time.Since(o.since) >= n.c.Controller.Session
+}
+
 // takeOffice begins once all that earlier leaders agreed on is applied.
 func (n *Node) takeOffice(predecessor protocol.NodeID) bool {
 	o, r := &n.office, n.raft()
@@ -108,10 +127,7 @@ func (n *Node) takeOffice(predecessor protocol.NodeID) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.controller, o.term = controller.New(n.c.Controller, now()), term
-	o.progress, o.full = map[raft.ServerID]raftmeta.Server{}, map[raft.ServerID]bool{}
-	if heard := time.Now().Add(n.c.Controller.Session); o.stays.Before(heard) {
-		o.stays = heard // by then all that live have told of their disks
-	}
+	o.progress, o.wants, o.since = map[raft.ServerID]raftmeta.Server{}, map[raft.ServerID]Want{}, time.Now()
 	if b := n.Image().Broker(predecessor); b != nil { // it has been silent for an election
 		o.controller.Suspect(now(), n.Image(), raftmeta.Member{ID: b.ID, Epoch: b.Epoch}, n.c.Controller.Session/2)
 		go n.probe(predecessor)
@@ -181,7 +197,7 @@ func (n *Node) heard(from peerport.Hello, h *Beat) (raftmeta.Lease, error) {
 	if s.End, s.Heard = int64(h.Last)+1, at.UnixMilli(); h.Last >= r.CommitIndex() {
 		s.CaughtUp = s.Heard
 	}
-	o.progress[id], o.full[id] = s, h.Full
+	o.progress[id], o.wants[id] = s, h.Want
 	if !n.Image().Broker(from.Node).Active() {
 		defer n.wake()
 	}

@@ -158,3 +158,6 @@ func reserveState(dir string) {
 	_ = syscall.Fallocate(int(f.Fd()), keepSize, 0, stateBytes)
 	_ = f.Close()
 }
+
+// spent says that only the last file is left, which is for the library's own entries.
+func (s *spareFS) spent() bool { return s.left.Load() <= 1 }
