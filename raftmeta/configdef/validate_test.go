@@ -1,6 +1,7 @@
 package configdef
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -296,5 +297,23 @@ func TestCheckStatic(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(),
 		"Invalid value 0 for configuration num.partitions: Value must be at least 1") {
 		t.Error(err)
+	}
+}
+
+// DescribeConfigs could not tell such a value in its older versions, nor anything else in the same answer.
+func TestAppendsStayWithinAString(t *testing.T) {
+	q, r := world(t), NewResolver(1, static)
+	topic := raftmeta.Resource{Type: raftmeta.ResourceTopic, Name: "plain"}
+	for broker, want := range []protocol.Code{protocol.None, protocol.InvalidConfig} {
+		var replicas []string
+		for p := range 3000 {
+			replicas = append(replicas, fmt.Sprintf("%d:%d", p, broker))
+		}
+		more := Wanted{"leader.replication.throttled.replicas", str(strings.Join(replicas, ","))}
+		e, it := r.PlanAlter(q.Image(), topic, []Alter{{int8(raftmeta.OpAppend), more}})
+		if it.Code != want {
+			t.Fatalf("append %d: %v", broker, it.Code)
+		}
+		q.Propose(raftmeta.SetConfigs{Resources: []raftmeta.ResourceEdits{e}}, func(raftmeta.Outcome, error) {})
 	}
 }
