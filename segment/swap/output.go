@@ -59,7 +59,9 @@ func (o *Output) create(ending string) (f vfs.File, err error) {
 		return err
 	})
 	if err == nil {
-		err = f.Truncate(0)
+		if err = f.Truncate(0); err != nil {
+			_ = f.Close()
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w %s: %w", ErrOutput, name, err)
@@ -90,10 +92,10 @@ func (o *Output) flush() error {
 
 // End is part of compact.Output.
 func (o *Output) End(g *compact.Group) error {
-	err := o.flush()
-	if err == nil {
-		err = o.finish(o.f, nil)
+	if err := o.flush(); err != nil {
+		return err // Abort closes the file
 	}
+	err := o.finish(o.f, nil)
 	o.f = nil
 	if err != nil {
 		return err
