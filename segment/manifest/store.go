@@ -148,6 +148,9 @@ func (s *Store) write(next *State) (void bool, err error) {
 	if err := s.files.WriteFile(paths[0], b); err != nil {
 		have, _, again := Read(s.files, s.dir, s.directory)
 		void = again == nil && (have == nil || have.Generation < next.Generation)
+		if e, ok := errors.AsType[*fs.PathError](err); ok && e.Op == "open" && e.Path == paths[0]+vfs.Temporary {
+			void = true // without descriptors it cannot be read, either
+		}
 		return void, fmt.Errorf("segment: write %s: %w", paths[0], err)
 	}
 	if err = s.files.WriteFile(paths[1], b); err == nil {
