@@ -26,9 +26,10 @@ type retention struct {
 	starts  []*Log // with a new start that is not yet durable
 	drops   []*Log // dropped, their directories not yet removed
 
-	renaming    int   // jobs that have some of removed or drops
-	unsynced    bool  // files were deleted since the start, which a power loss might bring back
-	forgetAfter int64 // producer.id.expiration.ms
+	renameAt    clock.Instant // after a job that had no descriptors
+	renaming    int           // jobs that have some of removed or drops
+	unsynced    bool          // files were deleted since the start, which a power loss might bring back
+	forgetAfter int64         // producer.id.expiration.ms
 }
 
 const (
@@ -90,7 +91,8 @@ func (s *Shard) retentionTurn() {
 // renameTurn begins to remove what retention and truncations have let go. A log that was cut is frozen until then.
 func (s *Shard) renameTurn() {
 	k := &s.retention
-	if len(k.removed)+len(k.drops) > 0 && k.renaming == 0 && s.checkpoint.state != checkpointWriting {
+	if len(k.removed)+len(k.drops) > 0 && k.renaming == 0 && s.now.Mono >= k.renameAt &&
+		s.checkpoint.state != checkpointWriting {
 		s.removeSegments()
 		s.removeLogs()
 	}
@@ -317,8 +319,14 @@ func (s *Shard) startRemoval(segs []*seg, run func() removal.Left) {
 
 // removed takes its answer.
 func (s *Shard) removed(segs []*seg, l removal.Left) {
-	s.retention.renaming--
+	k := &s.retention
+	k.renaming--
 	for _, g := range segs {
+		if c := s.cut.clearing[g.log]; c != nil && vfs.NoSpace(l.Err) && slices.Contains(c.above, g) {
+			// Its log stays frozen, so that the name is nobody else's at the next try. Of others that is not known.
+			k.removed, k.renameAt = append(k.removed, g), s.now.Mono.Add(retrySpace)
+			continue
+		}
 		s.nameless(g)
 	}
 	s.rm.Take(s.now.Mono, l)

@@ -1,6 +1,7 @@
 package partdir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -229,7 +230,16 @@ func (o *Owners) MoveAway(files vfs.FS, dir, id, gone string) error {
 	if err := files.RemoveAll(gone); err != nil {
 		return err
 	}
-	return files.Rename(dir, gone)
+	if err = files.Rename(dir, gone); !vfs.NoSpace(err) {
+		return err
+	}
+	names, err := files.List(dir) // there is no room for the longer name, and this is what makes some
+	for _, name := range names {
+		if name != Metadata { // by that a start knows that the rest may go
+			err = cmp.Or(err, files.RemoveAll(filepath.Join(dir, name)))
+		}
+	}
+	return cmp.Or(err, files.Rename(dir, gone))
 }
 
 // MoveIn gives a directory that was made elsewhere the name of its partition.

@@ -11,7 +11,8 @@
 // Invariants:
 //
 //	I1  What is to go has a name that says so (….deleted, …-delete) before anything of it is gone: a
-//	    start goes on where a crash ended it.
+//	    start goes on where a crash ended it. Only where the disk has no room for that name are files unlinked
+//	    as they are, whole.
 //	I2  No step deletes more than MostBytes.
 //	I3  A file is not shortened while its pages are mapped, for up to a minute: answers on their way lie in them.
 //	I4  A file is shortened to a multiple of the largest page. The kernel fills the rest of a page that is cut with

@@ -262,7 +262,7 @@ func notMissing(err error) error {
 // rename gives the files of segments names that say that they go. Where they will
 // be shortened the names are made durable first: a power loss must not show a part
 // of a segment under its old name.
-func rename(files vfs.FS, owners *partdir.Owners, gone []partdir.Segment) (paths []string, err error) {
+func rename(files vfs.FS, owners *partdir.Owners, gone []partdir.Segment) (paths []string, failed error) {
 	for _, g := range gone {
 		large := false
 		err := owners.In(files, g.Dir, g.Topic, false, func() error {
@@ -273,6 +273,10 @@ func rename(files vfs.FS, owners *partdir.Owners, gone []partdir.Segment) (paths
 					continue // an index that never was
 				}
 				if err := files.Rename(name, name+partdir.Deleted); err != nil {
+					if vfs.NoSpace(err) { // for the longer name, and this is what makes room
+						err = files.Remove(name)
+					}
+					failed = cmp.Or(failed, notMissing(err))
 					continue
 				}
 				large = large || info.Size() > MostBytes
@@ -287,5 +291,5 @@ func rename(files vfs.FS, owners *partdir.Owners, gone []partdir.Segment) (paths
 			return paths, err
 		}
 	}
-	return paths, nil
+	return paths, failed
 }
