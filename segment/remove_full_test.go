@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"millrace/internal/vfs"
+	"millrace/protocol"
 	"millrace/segment/manifest"
 	"millrace/segment/partdir"
 	"millrace/segment/swap"
@@ -43,18 +44,43 @@ func TestDeletionsWithoutRoomForNames(t *testing.T) {
 	if a, b := r.logFiles(first.dir()), r.logFiles(second.dir()); a != 1 || b != 0 {
 		t.Errorf("%d and %d segments are left", a, b)
 	}
-	faults.Clear()
+	r.crash(false)
+	r.known.Topics, r.known.Deleted = r.known.Topics[:1], map[protocol.TopicID]bool{secondTP.Topic: true}
+	r.open()
+	if _, err := r.fs.Stat(second.dir()); err == nil {
+		t.Error("a start leaves the directory")
+	}
+	r.stop()
+}
+
+// newStuckCut has a log that was cut, and whose files cannot be renamed.
+func newStuckCut(t *testing.T) (*rig, *vfs.Faults) {
+	r, faults := newWritten(t, Fsync)
+	r.shards[0].Truncate(r.log(firstTP), 3)
+	job := r.holdBack(jobRemove)
+	faults.Add(&vfs.Rule{Calls: vfs.CallRead, Name: "t1-0/" + partdir.Metadata, Err: syscall.EMFILE})
+	r.waiting = append(r.waiting, job)
+	return r, faults
+}
+
+func TestStuckCutHoldsUpNothingElse(t *testing.T) {
+	r, _ := newStuckCut(t)
+	s, other := r.shards[0], r.log(secondTP)
+	s.SetStart(other, 14)
+	if r.pass(2); r.logFiles(other.dir()) != 1 {
+		t.Error("the segments of another log stay")
+	}
+	s.Drain()
+	if r.pass(10); !s.Drained() {
+		t.Error("a stop does not end")
+	}
 	r.crash(false)
 }
 
 // The files of segments that were cut off must be gone before the log grows and has such names again.
 func TestCutLogWaitsForItsFiles(t *testing.T) {
-	r, faults := newWritten(t, Fsync)
+	r, faults := newStuckCut(t)
 	s, l := r.shards[0], r.log(firstTP)
-	s.Truncate(l, 3)
-	job := r.holdBack(jobRemove)
-	faults.Add(&vfs.Rule{Calls: vfs.CallRead, Name: partdir.Metadata, Err: syscall.EMFILE})
-	r.waiting = append(r.waiting, job)
 	if r.pass(2); !s.frozen(l) {
 		t.Error("it goes on beside them")
 	}

@@ -324,7 +324,8 @@ func (s *Shard) removed(segs []*seg, l removal.Left) {
 	for _, g := range segs {
 		if c := s.cut.clearing[g.log]; c != nil && vfs.NoSpace(l.Err) && slices.Contains(c.above, g) {
 			// Its log stays frozen, so that the name is nobody else's at the next try. Of others that is not known.
-			k.removed, k.renameAt = append(k.removed, g), s.now.Mono.Add(retrySpace)
+			s.wait("deleting files", l.Err)
+			k.removed, k.renameAt = append(k.removed, g), s.fullUntil
 			continue
 		}
 		s.nameless(g)

@@ -233,13 +233,19 @@ func (o *Owners) MoveAway(files vfs.FS, dir, id, gone string) error {
 	if err = files.Rename(dir, gone); !vfs.NoSpace(err) {
 		return err
 	}
-	names, err := files.List(dir) // there is no room for the longer name, and this is what makes some
+	return cmp.Or(Clear(files, dir), files.Rename(dir, gone))
+}
+
+// Clear makes room where there is none for the name that says that a directory goes. It unlinks all but Metadata, by
+// which a start knows that the directory is a deleted topic's.
+func Clear(files vfs.FS, dir string) error {
+	names, err := files.List(dir)
 	for _, name := range names {
-		if name != Metadata { // by that a start knows that the rest may go
+		if name != Metadata {
 			err = cmp.Or(err, files.RemoveAll(filepath.Join(dir, name)))
 		}
 	}
-	return cmp.Or(err, files.Rename(dir, gone))
+	return err
 }
 
 // MoveIn gives a directory that was made elsewhere the name of its partition.

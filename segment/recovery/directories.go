@@ -8,6 +8,7 @@ import (
 
 	"millrace/internal/mutant"
 	"millrace/internal/parallel"
+	"millrace/internal/vfs"
 	"millrace/protocol"
 	"millrace/segment/manifest"
 	"millrace/segment/partdir"
@@ -185,6 +186,10 @@ func (d *Directory) checkDir(e *dirEntry, byName map[string]*Topic, alone bool) 
 		err := d.o.FS.Rename(path, gone)
 		if err == nil {
 			d.removeDir(gone, e.name)
+			return false, nil
+		}
+		if vfs.NoSpace(err) && partdir.Clear(d.o.FS, path) == nil && d.o.FS.RemoveAll(path) == nil {
+			d.Removed = append(d.Removed, e.name)
 			return false, nil
 		}
 		return false, d.stays(e, err)

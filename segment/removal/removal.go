@@ -287,9 +287,10 @@ func rename(files vfs.FS, owners *partdir.Owners, gone []partdir.Segment) (paths
 			}
 			return nil
 		})
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if vfs.OfSync(err) {
 			return paths, err
 		}
+		failed = cmp.Or(failed, notMissing(err)) // others do not depend on it
 	}
 	return paths, failed
 }
