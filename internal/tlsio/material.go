@@ -162,12 +162,15 @@ func (s *Server) usable(m *material) error {
 	if !s.o.Peers || len(m.config.Certificates) == 0 {
 		return nil
 	}
-	if _, err := trust.Server(parsed(m.config.Certificates[0]), m.config.ClientCAs, ""); err != nil {
+	chain := parsed(m.config.Certificates[0])
+	if _, err := trust.Server(chain, m.config.ClientCAs, ""); err != nil {
 		// Not err's words, which may have the time in them: each new text is logged.
 		return errors.New("other brokers would refuse the certificate: no valid chain leads to the trust store")
 	}
-	_, err := trust.Chains(parsed(m.config.Certificates[0]), m.config.ClientCAs, x509.ExtKeyUsageClientAuth)
-	if err != nil && s.o.ClientAuth != tls.NoClientCert {
+	if s.o.ClientAuth == tls.NoClientCert {
+		return nil
+	}
+	if _, err := trust.Chains(chain, m.config.ClientCAs, x509.ExtKeyUsageClientAuth); err != nil {
 		return errors.New("other brokers would refuse the certificate: ssl.client.auth needs the usage clientAuth")
 	}
 	return nil
