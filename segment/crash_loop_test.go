@@ -2,7 +2,6 @@ package segment
 
 import (
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"millrace/internal/vfs"
@@ -23,13 +22,7 @@ func TestMarkersOfStartsInARow(t *testing.T) {
 			s.AppendLeader(r.log(firstTP), v, 1, r.now.Wall)
 			admitted++
 		}
-		for range 20 {
-			r.turn()
-			r.waiting = slices.DeleteFunc(r.waiting, func(e effect) bool {
-				return e.job != nil && s.jobs.At(e.job.ID).kind == jobCheckpoint
-			})
-			r.perform(len(r.waiting))
-		}
+		r.turnsWithout(20, func(e effect) bool { return e.job != nil && s.jobs.At(e.job.ID).kind == jobCheckpoint })
 		r.crash(false)
 	}
 	if admitted > 8 {

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"slices"
 	"testing"
 )
 
@@ -24,13 +23,7 @@ func TestCheckpointIsNotAheadOfTheJournal(t *testing.T) {
 	}
 	add(0)
 	add(logs - 1)
-	for range 100 {
-		r.turn()
-		r.waiting = slices.DeleteFunc(r.waiting, func(e effect) bool {
-			return e.io != nil && s.ops.At(e.io.ID).kind == opCommit
-		})
-		r.perform(len(r.waiting))
-	}
+	r.turnsWithout(100, func(e effect) bool { return e.io != nil && s.ops.At(e.io.ID).kind == opCommit })
 	r.crash(true)
 	r.open()
 	if earlier, later := r.log(lapTP(0)).Marks().End, r.log(lapTP(logs-1)).Marks().End; later > earlier {

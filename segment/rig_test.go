@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime/debug"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -410,6 +411,15 @@ func (r *rig) holdBack(kind jobKind) effect {
 	}
 	r.t.Fatal("no such job")
 	return effect{}
+}
+
+// turnsWithout runs n turns and performs their effects, but for those that are lost: they never complete.
+func (r *rig) turnsWithout(n int, lost func(effect) bool) {
+	for range n {
+		r.turn()
+		r.waiting = slices.DeleteFunc(r.waiting, lost)
+		r.perform(len(r.waiting))
+	}
 }
 
 // readAll reads [from, to) through Locate and Read, as the engine would.
