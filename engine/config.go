@@ -67,6 +67,7 @@ type Config struct {
 	JournalDir      string // journal.dir: of the journal files; "": in DataDir
 	JournalMaxBytes int64  // all cores together, but segment.JournalFiles for each
 	JournalRoom     int64  // journal.max.bytes: journals are fewer and their files smaller to stay within it; 0: any
+	JournalMillis   int64  // journal.retention.ms: segment.Options.JournalRetention; −1: for any time
 	ThroughMin      int    // write.through.min.bytes: as in segment.Options
 	ColdRate        int64  // cold.read.bytes.per.second: as in segment.Options
 	GraceMillis     int64  // log.initial.task.delay.ms: segment.Options.Grace
@@ -169,6 +170,7 @@ func Defaults() Config {
 		Durability:          segment.Fsync,
 		JournalFile:         32 << 20,
 		JournalMaxBytes:     512 << 20,
+		JournalMillis:       3_600_000,
 		RequestMaxBytes:     100 << 20,
 		MaxConnections:      10_000,
 		MaxConnectionsPerIP: 1_000,

@@ -34,6 +34,7 @@ type checkpointer struct {
 	parts   [][]byte // full ones
 	spare   [][]byte // those of earlier laps: the next follows soon
 	logs    uint32
+	oldest  uint64 // number of the oldest durable one that a log is in
 	staged  Seq    // the last entry that one of their records may have
 	relies  uint64 // on this generation of the manifest: there was no newer when it began
 	done    bool   // one has completed in this opening
@@ -138,7 +139,7 @@ func (s *Shard) beginCheckpoint() {
 		w.room = min(max(w.room-total/keptBack, 0), total/lapPart)
 	}
 	w.first = false
-	w.replay = max(w.replay, s.j.BehindUsed())
+	w.replay = max(w.replay, s.j.BehindUsed(), s.j.Aged()+1)
 	if w.final {
 		w.replay = s.j.Sequence() + 1 // quiet: everything is in this checkpoint
 	}
@@ -284,6 +285,10 @@ func (s *Shard) writeCheckpoint() {
 		}
 	}
 	files, dir, id, endsLaps := s.o.FS, s.o.Dir, s.o.Directory, w.files && w.lap == manifest.Whole
+	whole, endsWhole := w.whole, head.Outdoes(&w.whole)
+	if w.lap == manifest.Whole {
+		w.whole = head
+	}
 	s.job(jobCheckpoint, t, func() any {
 		if err := t.Run(); err != nil {
 			return err
@@ -291,6 +296,9 @@ func (s *Shard) writeCheckpoint() {
 		err := head.Write(files, dir, id, parts...)
 		if err == nil && endsLaps {
 			head.RemoveLaps(files, dir)
+		}
+		if err == nil && endsWhole {
+			err = whole.Empty(files, dir, id)
 		}
 		return err
 	})
@@ -356,6 +364,7 @@ func (s *Shard) checkpointed(t *checkpointTask, v any) {
 	all := w.ended(lapEnd{w.number, w.replay})
 	s.shared.manifest.Checkpointed(s.core, all.number)
 	s.j.Recycle(all.replay)
+	w.oldest = all.number
 	w.spare, w.rested = append(w.spare, w.parts...), s.now.Mono.Add(s.now.Mono.Sub(w.begun))
 	if w.lap == manifest.Whole {
 		w.spare, w.rested = nil, 0

@@ -38,7 +38,7 @@ func (s *Shard) drainTurn() {
 	if s.drainBy == 0 {
 		s.drainBy = s.now.Mono.Add(drainPatience)
 	}
-	if s.fl.flying > 0 || len(s.through.logs) > 0 || len(s.newJobs) > 0 || s.jobs.Len() > 0 {
+	if s.fl.flying > 0 || len(s.through.logs) > 0 || len(s.newJobs) > 0 || s.jobs.Len() > 0 || s.erasure.running {
 		return
 	}
 	switch {
@@ -67,7 +67,7 @@ func (s *Shard) Next() clock.Instant {
 		at = s.roundWake() // there are no more rounds of retention
 	}
 	at = min(at, s.rm.Next(s.now.Mono, s.removalHaste()), s.j.Next(s.draining && s.quiet()), s.nextWait(),
-		s.rd.next(s.now.Mono), s.relocationWakes())
+		s.rd.next(s.now.Mono), s.relocationWakes(), s.eraseWakes())
 	if s.fl.held() && !s.full {
 		at = min(at, s.fl.renew)
 	}

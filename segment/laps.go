@@ -15,6 +15,7 @@ type laps struct {
 	lap       uint8                 // of the running checkpoint, or the last one
 	committed uint64                // bytes of commits when that began
 	last      [manifest.Laps]lapEnd // the newest durable one that has the logs of each
+	whole     manifest.Head         // of the checkpoint that they follow
 	files     bool                  // there are some of laps
 	owed      uint8                 // laps that are wanted though the journal has room
 	rested    clock.Instant         // when the disk has been without one for as long as the last one took

@@ -237,7 +237,7 @@ func (op *opening) makeShards() error {
 		if err := s.init(op.o, i, op.cores, epoch, op.o.Pools[i]); err != nil {
 			return err
 		}
-		s.now = now
+		s.now, s.erasure.next = now, now.Mono.Add(op.o.JournalRetention/2)
 	}
 	return parallel.Do(op.cores, op.o.workers(op.cores), func(i int) error {
 		return op.makeLogs(op.shards[i])

@@ -91,6 +91,9 @@ func (r *replayer) wants(c *journal.Commit, e *journal.Entry) (bool, error) {
 
 // apply does what a whole entry says, unless the log's checkpoint knows it already.
 func (r *replayer) apply(c *journal.Commit, h *journal.Entry, payload []byte) error {
+	if h.Kind == journal.Drop { // the image decides which topics there are
+		return nil
+	}
 	l := r.s.logs[h.TP]
 	if l == nil {
 		r.unknown++
@@ -127,7 +130,6 @@ func (r *replayer) apply(c *journal.Commit, h *journal.Entry, payload []byte) er
 		l.begin(h.Offset)
 	case journal.High:
 		l.marks.High = max(l.marks.High, min(h.Offset, l.marks.End))
-	case journal.Drop: // the image decides which topics there are
 	}
 	return nil
 }

@@ -47,6 +47,7 @@ type Shard struct {
 	through    writeThrough
 	files      openFiles
 	checkpoint checkpointer
+	erasure    erasure
 	rd         reader
 	retention  retention
 	producers  producerBudget
@@ -133,6 +134,7 @@ func (s *Shard) Turn(now clock.Now, out *Effects) {
 		s.renameTurn()
 		s.removeTurn()
 		s.flush(out)
+		s.eraseTurn(out)
 		s.checkpointTurn()
 		s.verifyTurn()
 		s.drainTurn()
@@ -161,6 +163,8 @@ func (s *Shard) IODone(id uint32, res int32) {
 		s.throughSynced(o.seg, o.to, res)
 	case opRead:
 		s.rd.done(o.fill, res)
+	case opErase:
+		s.zeroed(res)
 	}
 }
 
@@ -179,6 +183,10 @@ func (s *Shard) JobDone(id uint32, v any) {
 		s.checkpointed(job.arg.(*checkpointTask), v)
 	case jobComplete:
 		s.setCompleted(v)
+	case jobEraseRoom:
+		s.lookedForRoom(v.(string))
+	case jobErase:
+		s.erased(v)
 	case jobIndex:
 		s.rd.indexLoaded(job.arg.(*seg), v.(beside.Loaded))
 	case jobFind:
@@ -222,8 +230,10 @@ func (s *Shard) Staged() Seq { return s.j.Staged() }
 // Commits counts the writes that were begun to make appends durable: group commits, and those of write-through.
 func (s *Shard) Commits() uint64 { return s.j.Last().Sequence + s.through.writes }
 
-// Committing says whether acknowledgements wait for the disk.
-func (s *Shard) Committing() bool { return s.j.Last().Flying || len(s.through.logs) > 0 }
+// Committing says whether acknowledgements wait for the disk, or might have to.
+func (s *Shard) Committing() bool {
+	return s.j.Last().Flying || s.j.Erasing() || len(s.through.logs) > 0
+}
 
 // Advanced are the logs whose Durable moved since the last call; valid until the next.
 func (s *Shard) Advanced() []*Log {

@@ -45,6 +45,8 @@ type Options struct {
 	// Grace is for how long nothing is deleted for its age after a start on a directory with records: the wall clock
 	// may yet have to be set.
 	Grace time.Duration
+	// JournalRetention is for how long copies of records may stay in journal, checkpoints and manifest; 0: any time.
+	JournalRetention time.Duration
 
 	ColdRate int64 // bytes a second that all cores read of old data beside writers, default readcache.DefaultRate
 

@@ -20,6 +20,7 @@ const (
 	opFlush
 	opThroughSync
 	opRead
+	opErase
 )
 
 // op is an IO in flight.
@@ -56,6 +57,8 @@ const (
 	jobLook
 	jobRelocate
 	jobSwitch
+	jobEraseRoom
+	jobErase
 )
 
 // jobOf is a job on its way, and what its answer is about.

@@ -158,6 +158,12 @@ func (s settings) journals(c *engine.Config) error {
 	if err := number(s, setThrough, &c.ThroughMin, journal.ThroughLeast, math.MaxInt32); err != nil {
 		return err
 	}
+	if err := number(s, setErasure, &c.JournalMillis, -1, math.MaxInt64); err != nil {
+		return err
+	}
+	if c.JournalMillis >= 0 && c.JournalMillis < 1000 {
+		return s.refuse(setErasure, "at least 1000, or -1 for no limit")
+	}
 	return number(s, setJournals, &c.Journals, 1, int64(c.Cores))
 }
 

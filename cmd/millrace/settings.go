@@ -34,6 +34,7 @@ const (
 	setIO         = "io"                       // auto, uring or epoll
 	setJournal    = "journal.max.bytes"        // all cores' journals
 	setJournalDir = "journal.dir"              // of the journal files, perhaps on another disk
+	setErasure    = "journal.retention.ms"     // for so long copies of records may stay beside segments
 	setJournals   = "journal.count"            // cores that own partitions
 	setThrough    = "write.through.min.bytes"  // batches that may be written once
 	setMemory     = "memory.bytes"             // off-heap memory, all cores
@@ -60,7 +61,7 @@ var own = map[string]bool{
 	setGroups: true, setSeries: true, setStall: true, setAudit: true, setThrough: true, setColdRate: true,
 	setTokens: true, setReaders: true, setAdmins: true, setHosts: true, setConsole: true, setRegistry: true,
 	setPeers: true, setPeerBind: true, setPeerSelf: true, setSecret: true,
-	setPeerProtocol: true, setAdminProtocol: true, setProducers: true,
+	setPeerProtocol: true, setAdminProtocol: true, setProducers: true, setErasure: true,
 }
 
 // prefixed is the second spelling of the own names, for files that keep vendors apart.

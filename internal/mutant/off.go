@@ -48,6 +48,10 @@ const (
 	ThroughUnnamed = false
 	// LapRecycles: one lap gives journal files back as if it had all logs.
 	LapRecycles = false
+	// EraseEarly: commits are erased that no checkpoint covers.
+	EraseEarly = false
+	// EraseBeside: a commit goes to a file to which zeros are on their way.
+	EraseBeside = false
 	// LapForgets: after one lap the manifest forgets the edits of all logs.
 	LapForgets = false
 	// ManifestEarly: an edit of the manifest counts as made before the manifest is written; the

@@ -12,6 +12,7 @@ var (
 	PastHole, StaleLap, TrustTail, ByName, ForgetProducers bool
 	HighFromEnd, LapRecycles, LapForgets                   bool
 	ThroughPlain, ThroughUnsynced, ThroughUnnamed          bool
+	EraseEarly, EraseBeside                                bool
 	TruncateEarly, TruncateForgets                         bool
 	DrainAlone, CommitEarly, ManifestEarly, FreeEarly      bool
 	StableIsHigh, EvictOpen, ForgetAborts                  bool
@@ -45,6 +46,7 @@ var All = []Mutant{
 	{"skip-rename-sync", &SkipRenameSync}, {"retry-checkpoint", &RetryCheckpoint},
 	{"late-replay", &LateReplay}, {"remove-early", &RemoveEarly}, {"past-hole", &PastHole},
 	{"lap-recycles", &LapRecycles}, {"lap-forgets", &LapForgets},
+	{"erase-early", &EraseEarly}, {"erase-beside", &EraseBeside},
 	{"through-plain", &ThroughPlain}, {"through-unsynced", &ThroughUnsynced}, {"through-unnamed", &ThroughUnnamed},
 	{"stale-lap", &StaleLap}, {"trust-tail", &TrustTail}, {"by-name", &ByName},
 	{"forget-producers", &ForgetProducers}, {"high-from-end", &HighFromEnd}, {"drain-alone", &DrainAlone},

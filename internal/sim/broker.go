@@ -307,6 +307,7 @@ func (b *brokerRun) config() engine.Config {
 	cfg.CacheBytes = int64(cfg.Cores) * (1 << 20)
 	cfg.JournalFile = int64(64<<10) << b.rng.IntN(4)
 	cfg.JournalMaxBytes = int64(cfg.Cores) * cfg.JournalFile * 8
+	cfg.JournalMillis = journalRetention(b.rng).Milliseconds()
 	cfg.OffsetsPartitions = 4
 	cfg.Groups.InitialRebalanceDelayMs = 0
 	if b.little != nil {

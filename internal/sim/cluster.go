@@ -226,6 +226,7 @@ func (n *node) config() engine.Config {
 	cfg.Groups.InitialRebalanceDelayMs, cfg.Groups.MinSessionTimeoutMs = 10, classicTimeout
 	cfg.MemoryBytes, cfg.CacheBytes = int64(cfg.Cores)*(32<<20), int64(cfg.Cores)<<(12+rng.IntN(9))
 	cfg.JournalFile, cfg.JournalMaxBytes = 256<<10, int64(cfg.Cores)*(2<<20)
+	cfg.JournalMillis = journalRetention(rng).Milliseconds()
 	if n.run.little != nil {
 		shrink(&cfg, n.run.little)
 	}

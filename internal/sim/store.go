@@ -232,9 +232,17 @@ func (s *store) options() segment.Options {
 		FS: s.fs, Dir: dataDir, Also: s.also, Directory: directoryID, Pools: s.pools,
 		Durability: s.durability, JournalDir: s.apart, JournalFile: s.journal, JournalMax: 8 * s.journal,
 		CacheBytes: s.memory / 4, OpenFiles: 4 + s.rng.IntN(60), ZeroCopyMin: 1 << (12 + s.rng.IntN(6)),
-		LapsFrom: 1 << s.rng.IntN(5), ThroughMin: 8 << 10,
+		LapsFrom: 1 << s.rng.IntN(5), ThroughMin: 8 << 10, JournalRetention: journalRetention(s.rng),
 		PageWindow: 1 << (12 + s.rng.IntN(8)), Log: log, Now: s.w.Now, Serial: true,
 	}
+}
+
+// journalRetention is so short in every second life that rounds of erasure meet all else.
+func journalRetention(rng *rand.Rand) time.Duration {
+	if rng.IntN(2) == 0 {
+		return time.Hour
+	}
+	return 10 * time.Millisecond << rng.IntN(8)
 }
 
 // known is the agreed image.

@@ -164,7 +164,12 @@ func (j *Journal) Commit(now clock.Instant) (w Op, ok bool) {
 }
 
 // begins is when the gathering commit may be sent off; none may be in flight.
-func (j *Journal) begins() clock.Instant { return j.pace.next(j.issued, int(j.gather.entries)) }
+func (j *Journal) begins() clock.Instant {
+	if j.erasing != nil && j.erasing == j.cur && !mutant.EraseBeside {
+		return clock.Never
+	}
+	return j.pace.next(j.issued, int(j.gather.entries))
+}
 
 // seal ends the gathering commit and gives it its place in the file.
 func (j *Journal) seal(g *commitBuf) {
@@ -181,6 +186,7 @@ func (j *Journal) seal(g *commitBuf) {
 	j.flying, j.gather, j.spare = g, j.spare, nil
 	j.off, j.written, j.syncing = f.pos, 0, false
 	j.flyingIn = f
+	f.setAge(f.pos, int64(j.padded), j.young)
 	f.pos += int64(j.padded)
 	f.last = j.commits
 	j.issued = j.now
@@ -280,11 +286,15 @@ func again(res int32) bool {
 }
 
 func (j *Journal) failed(what string, res int32) error {
-	var err error = syscall.Errno(-res)
+	return fmt.Errorf("%s %s: %w", what, j.flyingIn.name, writeError(res))
+}
+
+// writeError is that of a result that is no progress.
+func writeError(res int32) error {
 	if res >= 0 {
-		err = errors.New("nothing was written")
+		return errors.New("nothing was written")
 	}
-	return fmt.Errorf("%s %s: %w", what, j.flyingIn.name, err)
+	return syscall.Errno(-res)
 }
 
 // WriteOut is to be run after a commit that ended: it has the kernel write what it has of many. nil:

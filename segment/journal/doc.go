@@ -20,4 +20,6 @@
 //	I4  Memory that a write names is held and does not change until it is done: what may still
 //	    grow is copied.
 //	I5  What a write carries lies in whole blocks of 4096 bytes, in memory and in the file.
+//	I6  Zeros are written only over commits that the caller has called aged and has in a checkpoint, after a
+//	    later one is written, and never to a file while a commit is.
 package journal

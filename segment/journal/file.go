@@ -21,6 +21,7 @@ type file struct {
 	pos    int64  // where the next commit goes
 	last   uint64 // sequence of the last commit in it
 	begun  clock.Instant
+	ages   []age // of its blocks
 }
 
 func (f *file) left() int64 { return f.size - f.pos }
@@ -143,7 +144,8 @@ func (f *file) abandon(fs vfs.FS) error {
 
 // Adopt takes over a file of an earlier opening. One that is needed stays as it is until Release.
 func (j *Journal) Adopt(sc *File) error {
-	f := &file{name: sc.Name, number: sc.Number, size: sc.Size}
+	f := &file{name: sc.Name, number: sc.Number, size: sc.Size, ages: make([]age, sc.Size/block)}
+	f.setAge(fileHeaderSize, f.size-fileHeaderSize, j.aged)
 	if err := f.open(&j.o, vfs.ReadWrite); err != nil {
 		return fmt.Errorf("segment: open %s: %w", sc.Name, err)
 	}

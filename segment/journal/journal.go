@@ -44,6 +44,7 @@ type Journal struct {
 
 	groupCommit
 	ring
+	eraser
 	sync syncMode
 	pace pace
 }
@@ -64,7 +65,7 @@ func (j *Journal) Stats() Stats { return j.stats }
 
 // Init makes the journal ready for entries. Files are added by Adopt or MakeFirst.
 func (j *Journal) Init(o Options) error {
-	*j = Journal{o: o}
+	*j = Journal{o: o, eraser: eraser{young: ageA, aged: ageB, source: arena.Zeros()}}
 	for _, b := range []**commitBuf{&j.gather, &j.spare} {
 		buf := o.Pool.Get(o.commitBytes())
 		if buf == nil {

@@ -109,5 +109,6 @@ func (j *Journal) Pipelined() { j.pace.pipelined++ }
 // Gathers says that the next commit is going to begin by the clock: what comes until then is in no hurry.
 func (j *Journal) Gathers() bool {
 	entries := int(j.gather.entries)
-	return j.pace.timed == paceSure && j.flying == nil && entries > 0 && j.pace.patient(entries) && j.now < j.begins()
+	return j.pace.timed == paceSure && j.flying == nil && !j.Erasing() && entries > 0 && j.pace.patient(entries) &&
+		j.now < j.begins()
 }

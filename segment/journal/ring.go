@@ -243,7 +243,7 @@ func (j *Journal) grow(laps bool) bool {
 // in a night than there are numbers, and one that came round again would be that of a file in use.
 func (j *Journal) newFile(size int64) *file {
 	number := uint64(j.o.ID)<<16 | (j.numbered + 1)
-	return &file{name: Name(j.o.Dir, number), number: number, size: size}
+	return &file{name: Name(j.o.Dir, number), number: number, size: size, ages: make([]age, size/block)}
 }
 
 // hurried says that the ring will soon be, or is, at its end.

@@ -27,6 +27,7 @@ type Head struct {
 	Core       uint16
 	Cores      uint16
 	Clean      bool   // it was written by a clean stop
+	Emptied    bool   // its laps have all logs, and it has none any more
 	Replay     uint64 // first commit of the journal that is still needed
 	Journal    JournalID
 	Logs       uint32
@@ -51,6 +52,8 @@ func (h *Head) Put(b []byte) {
 	clear(b[:HeadSize])
 	if h.Clean {
 		b[6] = 1
+	} else if h.Emptied {
+		b[6] = 2
 	}
 	b[7] = h.Lap
 	le.PutUint64(b[24:], h.OpenEpoch)
@@ -84,7 +87,7 @@ func openRecords(b []byte, magic uint32, directory [16]byte) (h Head, records []
 	}
 	h = Head{
 		Format: format, OpenEpoch: le.Uint64(b[24:]), Core: le.Uint16(b[32:]), Cores: le.Uint16(b[34:]),
-		Clean: b[6] == 1, Logs: le.Uint32(b[36:]), Journal: JournalID(le.Uint64(b[40:])),
+		Clean: b[6] == 1, Emptied: b[6] == 2, Logs: le.Uint32(b[36:]), Journal: JournalID(le.Uint64(b[40:])),
 		Replay: le.Uint64(b[48:]), Generation: le.Uint64(b[64:]),
 	}
 	if format >= 6 {
@@ -149,4 +152,14 @@ func (h *Head) RemoveLaps(files vfs.FS, dir string) {
 	for lap := range uint8(Laps) {
 		_ = files.Remove(CheckpointPath(dir, h.OpenEpoch, int(h.Core), 1+lap))
 	}
+}
+
+// Outdoes says that this is the last lap of the first round after a whole checkpoint.
+func (h *Head) Outdoes(whole *Head) bool { return h.Lap != Whole && h.Number == whole.Number+Laps }
+
+// Empty writes a whole checkpoint again without its records, which nobody needs after that round. They would stay
+// until the next stop, with the last bytes of logs that are long deleted.
+func (h Head) Empty(files vfs.FS, dir string, directory [16]byte) error {
+	h.Logs, h.Clean, h.Emptied = 0, false, true
+	return h.Write(files, dir, directory, make([]byte, HeadSize))
 }

@@ -98,9 +98,12 @@ func combine(files []*Checkpoint) (missing uint8, ok bool) {
 	}
 	whole, laps := files[at], files[at+1:]
 	if len(laps) == 0 {
-		return 0, true
+		return 1, !whole.Emptied
 	}
 	done := laps[len(laps)-1].Number - whole.Number
+	if whole.Emptied {
+		done = max(done, Laps)
+	}
 	var have [1 + Laps]bool
 	for _, c := range laps {
 		age := c.Number - whole.Number

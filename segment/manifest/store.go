@@ -116,6 +116,20 @@ func (s *Store) Commit(edits ...Edit) (void bool, err error) {
 	return void, err
 }
 
+// Prune writes the manifest again if it has a record that is not needed any more, and with it a log's last bytes.
+func (s *Store) Prune() (err error) {
+	s.writing.Lock()
+	some := false
+	for tp, l := range s.state.Logs {
+		some = some || l.Record != nil && (s.needless(l.mark) || s.gone(tp.Topic))
+	}
+	s.writing.Unlock()
+	if some {
+		_, err = s.Commit()
+	}
+	return err
+}
+
 // Complete makes the checkpoints of an opening, which all cores have written, the base of a
 // start, and removes those of earlier ones, whole or not.
 func (s *Store) Complete(openEpoch uint64) error {

@@ -15,8 +15,8 @@ import (
 )
 
 // ReadJournals scans all journal files, a few at a time. After a clean stop nothing
-// in them is needed, and they are refused if a copy of the data directory has used them since: a later start would take
-// those commits for its own.
+// in them is needed. They are refused if a copy of the data directory has used them since: a later start would take
+// those commits for its own, and what this one needs may be erased.
 func (d *Directory) ReadJournals() error {
 	dir := d.o.Journals
 	names, err := d.o.FS.List(dir)
@@ -56,8 +56,11 @@ func (d *Directory) ReadJournals() error {
 		return err
 	}
 	d.Journals = slices.DeleteFunc(d.Journals, func(f *journal.File) bool { return f == nil })
-	if d.Clean && later && d.lastInJournals() > d.seen {
-		return d.otherMoment("To give up what is newer, delete the files *.journal there")
+	if later && d.lastInJournals() > d.seen {
+		if d.Clean {
+			return d.otherMoment("To give up what is newer, delete the files *.journal there")
+		}
+		return d.otherMoment("To replay what they still have, delete " + filepath.Join(dir, journalOpenedFile))
 	}
 	for _, f := range d.Journals {
 		for _, c := range f.Commits {

@@ -2,13 +2,17 @@ package broker
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
+	"io/fs"
 	"net"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/protocol/batch"
@@ -51,6 +55,42 @@ func TestRemovalUnderAnswer(t *testing.T) {
 		awaitNone(t, p, "old-0*")
 		await(t, "no deleted file is open or mapped", func() bool { return len(p.Deleted()) == 0 })
 	})
+}
+
+func TestDeletedTopicLeavesNoCopy(t *testing.T) {
+	onEngines(t, func(t *testing.T, io string) {
+		for _, durability := range []string{"fsync", "write"} {
+			args := []string{"--io", io, "--durability", durability, "--set", "journal.retention.ms=1000"}
+			p := Start(t, "", append([]string{"--listen", "127.0.0.1:0"}, args...)...)
+			c := client(t, p)
+			for _, topic := range []string{"gone", "kept"} {
+				createTopic(t, c, topic, 1, nil)
+				record := &kgo.Record{Topic: topic, Value: []byte("value of " + topic)}
+				must(t, c.ProduceSync(within(t, time.Minute), record).FirstErr())
+			}
+			if !anyFileHas(p.Dir, "value of gone") {
+				t.Fatal("the record is not found")
+			}
+			_, err := kadm.NewClient(c).DeleteTopic(within(t, time.Minute), "gone")
+			must(t, err)
+			await(t, "no file has the record", func() bool { return !anyFileHas(p.Dir, "value of gone") })
+			p = p.Again(t, true, args...)
+			reader := client(t, p, kgo.ConsumeTopics("kept"))
+			if got := reader.PollFetches(within(t, time.Minute)).Records(); len(got) != 1 {
+				t.Errorf("%d records of the other topic", len(got))
+			}
+			p.Stop(t)
+		}
+	})
+}
+
+func anyFileHas(dir, text string) (found bool) {
+	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { // files come and go
+		b, _ := os.ReadFile(path)
+		found = found || bytes.Contains(b, []byte(text))
+		return nil
+	})
+	return found
 }
 
 // withOldSegment is a broker with nothing in memory. The topic "old" has a sealed segment of so many batches of a size,
