@@ -28,7 +28,7 @@ type Coordinator struct {
 	random     *rand.ChaCha8
 	offsets    int // stored, of all groups
 	bytes      int // held by groups and by batches on their way, by estimate
-	loaded     int // bytes after the last load, or the least since
+	allowance  coord.Allowance
 	full       int // requests refused for want of memory, since it was last told
 	tellFull   clock.Instant
 	rebalances uint64

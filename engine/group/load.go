@@ -327,7 +327,7 @@ func (c *Coordinator) LoadDone(now clock.Now, partitionID int32, out *Effects) {
 	for _, g := range p.list {
 		g.resume()
 	}
-	c.loaded = c.bytes
+	c.allowance.Loaded(c.bytes)
 	c.arm(&p.expiry, c.o.RetentionCheck)
 }
 

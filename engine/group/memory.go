@@ -15,13 +15,9 @@ const (
 	protocolCost = 48
 )
 
-const (
-	// reserve is the part of the memory that is left to groups that are there: 1/8.
-	reserve = 8
-	// pendingShare of the memory is what the members of one group may take that were given an
-	// id and did not join with it yet.
-	pendingShare = 16
-)
+// pendingShare of the memory is what the members of one group may take that were given an
+// id and did not join with it yet.
+const pendingShare = 16
 
 // keyCost is what a group's name adds to the cost of each of its offsets: snapshots and deletions hold it once for
 // each. Names as people give them count for nothing.
@@ -58,12 +54,7 @@ func (g *group) weigh(m *member) {
 
 // spare says whether so many bytes more may be held, for a new group or one that is there.
 func (c *Coordinator) spare(n int, isNew bool) bool {
-	most := c.o.Memory
-	if c.loaded = min(c.loaded, c.bytes); isNew {
-		most -= most / reserve
-	} else if c.loaded > most { // what a higher limit has let in must not shut out those that are there
-		most = c.loaded + most/reserve
-	}
+	most := c.allowance.Most(c.o.Memory, c.bytes, isNew)
 	if n <= 0 || c.bytes+n <= most {
 		return true
 	}

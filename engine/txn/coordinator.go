@@ -29,8 +29,8 @@ type Coordinator struct {
 	issued     []Marker // for the engine to take
 	waiting    queue.Queue[*waiter]
 	ids        producerIDs
-	bytes      int           // held by transactions and by batches on their way, by estimate
-	loaded     int           // bytes after the last load, or the least since
+	bytes      int // held by transactions and by batches on their way, by estimate
+	allowance  coord.Allowance
 	seldom     logbuf.Seldom // of the log
 	ended      [endCount]uint64
 	skipped    uint64

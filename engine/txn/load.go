@@ -77,7 +77,7 @@ func (c *Coordinator) LoadDone(now clock.Now, partitionID int32, out *Effects) {
 		}
 		c.settled(t)
 	}
-	c.loaded = c.bytes
+	c.allowance.Loaded(c.bytes)
 	c.arm(&p.expiry, now.Mono.Add(c.o.ExpirationCheck))
 }
 

@@ -14,9 +14,6 @@ const (
 	markerCost      = 260
 )
 
-// reserve is the part of the memory that is left to ids that are there: 1/8.
-const reserve = 8
-
 // endRoom is what a record may grow by until its transaction has ended: the next producer id.
 const endRoom = 32
 
@@ -41,12 +38,7 @@ func (c *Coordinator) weigh(t *transaction) {
 
 // spare says whether so many bytes more may be held, for a new id or one that is there.
 func (c *Coordinator) spare(n int, isNew bool) bool {
-	most := c.o.Memory
-	if c.loaded = min(c.loaded, c.bytes); isNew {
-		most -= most / reserve
-	} else if c.loaded > most { // what a higher limit has let in must not shut out those that are there
-		most = c.loaded + most/reserve
-	}
+	most := c.allowance.Most(c.o.Memory, c.bytes, isNew)
 	if c.bytes+n <= most {
 		return true
 	}
