@@ -8,7 +8,6 @@ import (
 	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/raftmeta"
-	"millrace/segment"
 )
 
 // membership is a broker's standing with the controller. Heartbeats come from core 0, once all cores have said that
@@ -21,9 +20,6 @@ type membership struct {
 
 	confirmations confirmations
 	held          []*held
-
-	durable segment.Seq   // of the journal, when it was last seen to move or to have nothing to do
-	moved   clock.Instant // then
 
 	// Of core 0.
 	next    clock.Instant // heartbeat
@@ -40,7 +36,7 @@ var ErrReplaced = errors.New("this broker was unregistered, or another one has t
 const (
 	// eagerHeartbeat is their pace while a broker waits to be let in, or out.
 	eagerHeartbeat = 20 * time.Millisecond
-	// stallSessions is how many sessions a commit of the journal may take.
+	// stallSessions is how many sessions a disk may take for what clients wait for.
 	stallSessions = 2
 	// leavePatience bounds the wait for the others, in sessions.
 	leavePatience = 2
@@ -65,7 +61,7 @@ func (c *Core) heartbeatNow() {
 		return
 	}
 	c.gather(c.everyCore(), func(on *Core, i int, ok func()) { // their images are as new as this one's (I5)
-		stalled[i] = on.stalled()
+		stalled[i] = on.shard != nil && on.shard.Hangs(on.now.Mono, stallSessions*on.cfg.Cluster.Session)
 		on.firsts.expire(on.now.Mono)
 		ok()
 	}, func() {
@@ -86,17 +82,6 @@ func (c *Core) heartbeatNow() {
 			})
 		})
 	})
-}
-
-func (c *Core) stalled() bool {
-	m := &c.member
-	if c.shard == nil {
-		return false
-	}
-	if durable := c.shard.Durable(); durable != m.durable || !c.shard.Committing() || m.moved == 0 {
-		m.durable, m.moved = durable, c.now.Mono
-	}
-	return c.now.Mono.Sub(m.moved) > stallSessions*c.cfg.Cluster.Session
 }
 
 func (c *Core) leased(sent clock.Instant, l raftmeta.Lease) {

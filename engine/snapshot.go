@@ -3,7 +3,6 @@ package engine
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -29,7 +28,7 @@ func (b *Broker) Ready() error {
 		return errors.New("starting")
 	}
 	if _, waits := b.shards[0].Condition(); waits != nil {
-		return fmt.Errorf("storage waits, and refuses produce requests once the journal is full: %w", waits)
+		return waits
 	}
 	if b.others != nil {
 		return b.whole()

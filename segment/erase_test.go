@@ -245,8 +245,8 @@ func TestCommitBehindZeros(t *testing.T) {
 		r.perform(len(r.waiting))
 	}
 	s.AppendLeader(r.log(firstTP), makeBatch(t, 1, 10, r.now.Wall, 0), 1, r.now.Wall)
-	if r.turn(); s.j.Last().Flying || !s.Committing() || s.Next() <= r.now.Mono {
-		t.Errorf("%+v, committing %t, next in %v", s.j.Last(), s.Committing(), s.Next().Sub(r.now.Mono))
+	if r.turn(); s.j.Last().Flying || !s.Hangs(r.now.Mono, 0) || s.Next() <= r.now.Mono {
+		t.Errorf("%+v, hangs %t, next in %v", s.j.Last(), s.Hangs(r.now.Mono, 0), s.Next().Sub(r.now.Mono))
 	}
 	if r.settle(); s.Durable() != s.Staged() {
 		t.Error("the commit does not follow")

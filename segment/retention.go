@@ -78,6 +78,7 @@ func (s *Shard) retentionTurn() {
 		if k.at >= len(s.list) {
 			k.running = false
 			s.keepReserve()
+			s.tellHanging()
 			s.choose()
 			k.due = s.now.Mono.Add(s.clean.every())
 		}

@@ -69,6 +69,8 @@ type Shard struct {
 	why            error         // of full
 	waits          waiting       // and how it is told
 	missing        int           // times that a file was missing, since the last checkpoint
+	crowded        clock.Instant // when a producer last had to wait for room
+	hanging        bool          // Condition says so
 	recovering     bool
 	drained        bool
 	partly         bool          // drained on a full disk: not all is in segments
@@ -119,7 +121,7 @@ type Stats struct {
 // Turn ends a turn: at most one group commit goes out, and what of flushing, cold
 // reads, checkpoints and retention is due.
 func (s *Shard) Turn(now clock.Now, out *Effects) {
-	s.now = now
+	s.now, s.turn = now, now.Mono
 	if s.err == nil {
 		s.noteStored()
 		s.commit(out)
@@ -229,11 +231,6 @@ func (s *Shard) Staged() Seq { return s.j.Staged() }
 
 // Commits counts the writes that were begun to make appends durable: group commits, and those of write-through.
 func (s *Shard) Commits() uint64 { return s.j.Last().Sequence + s.through.writes }
-
-// Committing says whether acknowledgements wait for the disk, or might have to.
-func (s *Shard) Committing() bool {
-	return s.j.Last().Flying || s.j.Erasing() || len(s.through.logs) > 0
-}
 
 // Advanced are the logs whose Durable moved since the last call; valid until the next.
 func (s *Shard) Advanced() []*Log {
@@ -366,7 +363,11 @@ const keptBack = 8
 // Admit says whether a request of so many bytes may be appended now.
 func (s *Shard) Admit(bytes int) Admission {
 	total, _ := s.j.Size()
-	return s.admit(int64(bytes), total/keptBack)
+	room := s.admit(int64(bytes), total/keptBack)
+	if room == Wait && !s.j.Behind(int64(bytes)) {
+		s.crowded = s.turn
+	}
+	return room
 }
 
 // TakeShare says whether an admitted batch of a heavy producer is to be appended now, or when Commits has grown. Those

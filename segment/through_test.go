@@ -226,10 +226,11 @@ func TestWriteThroughCountsAsACommit(t *testing.T) {
 	s := r.shards[0]
 	begun := s.Commits()
 	r.put(1, throughSize)
-	if r.turn(); s.j.Last().Flying || s.Commits() == begun || !s.Committing() {
-		t.Errorf("the journal writes: %v; begun: %d; committing: %v", s.j.Last().Flying, s.Commits()-begun, s.Committing())
+	hangs := func() bool { return s.Hangs(r.now.Mono.Add(hangsAfter), 0) }
+	if r.turn(); s.j.Last().Flying || s.Commits() == begun || !hangs() {
+		t.Errorf("the journal writes: %v; begun: %d; would hang: %v", s.j.Last().Flying, s.Commits()-begun, hangs())
 	}
-	if r.acked(); s.Committing() {
+	if r.acked(); hangs() {
 		t.Error("it is still committing")
 	}
 	r.stop()

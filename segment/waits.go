@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -34,7 +36,9 @@ func (s *Shard) waitsFor(what string, err error) {
 	w.since = s.now.Mono
 	s.log.Warn("storage waits: produce requests are refused while the journal is full; make room, "+
 		"and it goes on by itself", "core", s.core, "during", what, "err", err)
-	s.shared.condition(func(c *condition) { c.waits[s.core] = err })
+	s.shared.condition(func(c *condition) {
+		c.waits[s.core] = fmt.Errorf("storage waits, and refuses produce requests once the journal is full: %w", err)
+	})
 }
 
 // waitTurn notices that it is over.
@@ -59,6 +63,7 @@ func (s *Shard) nextWait() clock.Instant {
 // condition is how storage is as a whole, for those who ask from other threads.
 type condition struct {
 	waits map[int]error // by core
+	hangs map[int]error // the same
 	aside []string      // partitions
 }
 
@@ -66,17 +71,17 @@ func (sh *shared) condition(change func(c *condition)) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if sh.state.waits == nil {
-		sh.state.waits = map[int]error{}
+		sh.state.waits, sh.state.hangs = map[int]error{}, map[int]error{}
 	}
 	change(&sh.state)
 }
 
-// Condition is which partitions are set aside, and why the storage of some core waits, nil: none
+// Condition is which partitions are set aside, and why the storage of some core waits or hangs, nil: none
 // does. Any goroutine may ask any shard.
 func (s *Shard) Condition() (aside []string, waits error) {
 	s.shared.condition(func(c *condition) {
 		for core := range s.cores {
-			if err := c.waits[core]; err != nil {
+			if err := cmp.Or(c.hangs[core], c.waits[core]); err != nil {
 				waits = err
 				break
 			}

@@ -1,12 +1,16 @@
 package segment
 
-import "millrace/internal/spare"
+import (
+	"millrace/internal/clock"
+	"millrace/internal/spare"
+)
 
 // work is what a shard has under way: operations on files, and jobs of helpers.
 type work struct {
 	ops     spare.Slots[op]
 	jobs    spare.Slots[jobOf]
-	newJobs []Job // since the last turn
+	newJobs []Job         // since the last turn
+	turn    clock.Instant // the present one, or the last
 
 	draining bool // a clean stop has begun: nothing long is taken up any more
 }
@@ -31,6 +35,7 @@ type op struct {
 	fill  fill
 	seg   *seg
 	to    int64
+	since clock.Instant
 }
 
 // jobKind says whose completion a job is.
@@ -63,15 +68,20 @@ const (
 
 // jobOf is a job on its way, and what its answer is about.
 type jobOf struct {
-	kind jobKind
-	arg  any
+	kind  jobKind
+	arg   any
+	since clock.Instant // 0: it is not yet handed over
 }
 
-func (w *work) newOp(o op) uint32 { return w.ops.Put(o) }
+// newOp is called in a turn.
+func (w *work) newOp(o op) uint32 {
+	o.since = w.turn
+	return w.ops.Put(o)
+}
 
 // job queues blocking work for the next turn. What it returns may be changed until another is queued.
 func (w *work) job(kind jobKind, arg any, run func() any) *Job {
-	w.newJobs = append(w.newJobs, Job{ID: w.jobs.Put(jobOf{kind, arg}), Run: run})
+	w.newJobs = append(w.newJobs, Job{ID: w.jobs.Put(jobOf{kind: kind, arg: arg}), Run: run})
 	return &w.newJobs[len(w.newJobs)-1]
 }
 
@@ -80,6 +90,9 @@ func (w *work) call(kind jobKind, arg any, run func() any) { w.job(kind, arg, ru
 
 // takeJobs hands the new jobs over.
 func (w *work) takeJobs(out *Effects) {
+	for i := range w.newJobs {
+		w.jobs.At(w.newJobs[i].ID).since = w.turn
+	}
 	out.Jobs = append(out.Jobs, w.newJobs...)
 	clear(w.newJobs)
 	w.newJobs = w.newJobs[:0]

@@ -5,7 +5,11 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func (c trio) firstSegment(node, partition int) string {
@@ -81,4 +85,24 @@ func (c trio) inSync() (n int) {
 		}
 	}
 	return n
+}
+
+// The journal is well, and takes records until it is full. Whoever opens a FIFO waits as for a disk that hangs.
+func TestLeaderWhoseSegmentsHangGivesWay(t *testing.T) {
+	c := planTrio(t).start()
+	c.do("topic create plain -p 1 -r 3")
+	m, err := c.Nodes[0].Metadata()
+	must(t, err)
+	leader := c.Nodes[m.Topics[0].Partitions[0].Leader-1]
+	dir := filepath.Join(leader.Data, "log", "plain-0")
+	must(t, os.MkdirAll(dir, 0o700))
+	must(t, syscall.Mkfifo(filepath.Join(dir, "partition.metadata"), 0o600))
+	w := newCluster(t, leader.Addr, kgo.ProducerBatchCompression(kgo.NoCompression()))
+	ctx, value := within(t, 2*time.Minute), make([]byte, 200_000)
+	for range 500 {
+		must(t, w.cl.ProduceSync(ctx, &kgo.Record{Topic: "plain", Value: value}).FirstErr())
+	}
+	if !strings.Contains(leader.Log(), "the disk does not answer") {
+		t.Error("the leader has not said why it is silent")
+	}
 }

@@ -1,0 +1,100 @@
+package segment
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"millrace/protocol"
+)
+
+// hang turns, with the effects that stuck chooses left in held.
+func (r *rig) hang(held *[]effect, stuck func(s *Shard, e effect) bool) {
+	r.turnsWithout(1, func(e effect) bool {
+		if !stuck(r.shards[e.core], e) {
+			return false
+		}
+		*held = append(*held, e)
+		return true
+	})
+}
+
+func stuckOp(kinds ...opKind) func(*Shard, effect) bool {
+	return func(s *Shard, e effect) bool { return e.io != nil && slices.Contains(kinds, s.ops.At(e.io.ID).kind) }
+}
+
+func stuckJob(kind jobKind) func(*Shard, effect) bool {
+	return func(s *Shard, e effect) bool { return e.job != nil && s.jobs.At(e.job.ID).kind == kind }
+}
+
+func TestSegmentsThatHangShowWhenProducersWait(t *testing.T) {
+	for name, stuck := range map[string]func(*Shard, effect) bool{
+		"write": stuckOp(opFlush), "open": stuckJob(jobPrepare), "checkpoint": stuckJob(jobCheckpoint),
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, 0)
+			r.topic(1, 1, DefaultConfig())
+			r.open()
+			s, l, v := r.shards[0], r.log(firstTP), makeBatch(t, 1, 10_000, r.now.Wall, 0)
+			var held []effect
+			send := func() (room Admission) {
+				if room = s.Admit(len(v)); room == Admitted {
+					s.AppendLeader(l, v, 1, r.now.Wall)
+				}
+				r.hang(&held, stuck)
+				return room
+			}
+			for len(held) == 0 {
+				send()
+			}
+			r.now.Mono = r.now.Mono.Add(time.Minute)
+			if r.hang(&held, stuck); s.Hangs(r.now.Mono, time.Second) {
+				t.Error("it hangs though nobody waits")
+			}
+			for range 500 {
+				send()
+			}
+			r.now.Mono = r.now.Mono.Add(retentionEvery)
+			room := send()
+			if _, err := s.Condition(); room != Wait || !s.Hangs(r.now.Mono, time.Second) || err == nil {
+				t.Fatalf("admission %d, condition %v", room, err)
+			}
+			r.waiting = append(r.waiting, held...)
+			r.settle()
+			r.elapse(retentionEvery)
+			if _, err := s.Condition(); err != nil || s.Hangs(r.now.Mono, time.Second) {
+				t.Errorf("the disk is back, condition %v", err)
+			}
+			r.stop()
+		})
+	}
+}
+
+func TestCommitsAndReadsThatHang(t *testing.T) {
+	r := newRig(t, 0)
+	r.topic(1, 1, DefaultConfig())
+	r.open()
+	r.fill(20, 3000)
+	r.stop()
+	r.open()
+	s, l := r.shards[0], r.log(firstTP)
+	shows := func(what string, after time.Duration, stuck func(*Shard, effect) bool) {
+		var held []effect
+		for len(held) == 0 {
+			r.hang(&held, stuck)
+		}
+		if s.Hangs(r.now.Mono.Add(after), time.Second) || !s.Hangs(r.now.Mono.Add(after+1), time.Second) {
+			t.Errorf("a %s does not show after %v", what, after)
+		}
+		r.waiting = append(r.waiting, held...)
+	}
+	id := s.Read(l, 0, 20, 1<<20, false)
+	shows("read", slowWork, func(s *Shard, e effect) bool { return stuckOp(opRead)(s, e) || stuckJob(jobFill)(s, e) })
+	res := r.await(s, id)
+	if r.take(s, res); res.Code != protocol.None {
+		t.Error(res.Code)
+	}
+	r.put(l, makeBatch(t, 1, 10, r.now.Wall, 0))
+	shows("commit", time.Second, stuckOp(opCommit))
+	r.stop()
+}
