@@ -306,8 +306,9 @@ func (c *Coordinator) Each(visit func(group, topic string, partition int32,
 	for _, p := range c.order {
 		for _, g := range p.list {
 			for topic, slots := range g.offsets.topics {
+				id, _, _ := c.o.Topics.ByName(topic)
 				for n, s := range slots.all {
-					if s.stored {
+					if s.stored && !s.strange(id) {
 						visit(g.name, topic, n, s.offset, s.at)
 					}
 				}

@@ -142,6 +142,18 @@ func TestLoadVersions(t *testing.T) {
 	}
 }
 
+func TestNoLagByOffsetsOfAFormerTopic(t *testing.T) {
+	s := newStage(t, Defaults())
+	s.run("commit at=t-0:5,u-0:6")
+	s.topics["t"] = topicRow{protocol.TopicID{9}, 4} // while nobody had the group
+	s.restart()
+	var topics []string
+	s.c.Each(func(_, topic string, _ int32, _, _ int64) { topics = append(topics, topic) })
+	if len(topics) != 1 || topics[0] != "u" {
+		t.Errorf("offsets of %v", topics)
+	}
+}
+
 // Every version of OffsetFetch gets the same offsets in its own form.
 func TestFetchVersions(t *testing.T) {
 	s := newStage(t, Defaults())
