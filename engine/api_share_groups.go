@@ -109,7 +109,8 @@ func (c *Core) shareGroupHeartbeat(rq *request.Request, req *kmsg.ShareGroupHear
 	})
 }
 
-// stateTries is how often a state is asked for while its coordinator loads, with statePause between.
+// stateTries is how often a state is asked for while its coordinator loads, with statePause between. A group
+// waits for longer than that before it begins a state that was to be deleted.
 const (
 	stateTries = 100
 	statePause = clock.Instant(100_000_000)

@@ -155,7 +155,7 @@ func (c *Core) deleteShareOffsets(rq *request.Request, req *kmsg.DeleteShareGrou
 			return
 		}
 		known, named := make(map[string]record.Named), make(map[string]bool)
-		for _, n := range slices.Backward(m.(*shares.Group).States()) {
+		for _, n := range m.(*shares.Group).States() {
 			known[n.Name] = n
 		}
 		var topics []record.Named
@@ -187,7 +187,12 @@ func (c *Core) deleteShareOffsets(rq *request.Request, req *kmsg.DeleteShareGrou
 
 // dropStates notes that states are to go, and then deletes them.
 func (c *Core) dropStates(name string, topics []record.Named, then func(c *Core, codes stateCodes)) {
-	c.shareStep(name, func(g *shares.Group, t *group.Turn) { g.Ends(t, topics) }, func(c *Core, code protocol.Code) {
+	var empty bool
+	ends := func(g *shares.Group, t *group.Turn) { empty = g.Ends(t, topics) }
+	c.shareStep(name, ends, func(c *Core, code protocol.Code) {
+		if code == protocol.None && !empty {
+			code = protocol.NonEmptyGroup
+		}
 		if code != protocol.None {
 			codes := make(stateCodes)
 			for _, t := range topics {
@@ -216,6 +221,9 @@ func (c *Core) emptyShares(name string, then func(c *Core, code protocol.Code)) 
 				code = max(code, of)
 			}
 		}
-		then(c, stateCode(code))
+		if code != protocol.NonEmptyGroup {
+			code = stateCode(code)
+		}
+		then(c, code)
 	})
 }

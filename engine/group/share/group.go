@@ -64,6 +64,7 @@ type Group struct {
 	joined  int                        // members with metadata
 	seen    int64                      // version of the topics that the hash is of; -1: none
 	begun   map[protocol.TopicID]int64 // when the states of a topic were to be made, in milliseconds since the epoch
+	ends    map[protocol.TopicID]int64 // and when they were to be deleted
 	had     map[protocol.TopicID]int32 // see Begin.Had; it is replaced, never changed
 	readers map[string]int             // how many members subscribe to a topic
 	settled int64                      // version of the topics at which all had a state and a target; -1: none

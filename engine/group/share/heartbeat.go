@@ -113,7 +113,7 @@ func (g *Group) settle(t *group.Turn) *Begin {
 		return nil
 	}
 	b := g.begin(t)
-	if len(g.known().Initializing) == 0 && !g.idle() {
+	if len(g.known().Initializing)+len(g.ending(t)) == 0 && !g.idle() {
 		g.settled = version
 	}
 	return b

@@ -3,6 +3,7 @@ package share
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -50,6 +51,11 @@ func without(list []record.Named, less []record.Named) []record.Named {
 		}
 	}
 	return all
+}
+
+// among are the partitions of a list that another has, too.
+func among(list []record.Named, other []record.Named) []record.Named {
+	return without(list, without(list, other))
 }
 
 func drop(list []record.Named, topics []record.Named) []record.Named {
@@ -112,7 +118,7 @@ func (g *Group) begin(t *group.Turn) *Begin {
 		at, begun := g.begun[n.Topic]
 		return !begun || !clock.Within(t.Now.Wall, at, g.o.Retry.Milliseconds())
 	})
-	if more = without(without(more, now.Initialized), lately); len(more) == 0 {
+	if more = drop(without(without(more, now.Initialized), lately), g.ending(t)); len(more) == 0 {
 		return nil
 	}
 	b := g.start(t, more, nil)
@@ -120,13 +126,34 @@ func (g *Group) begin(t *group.Turn) *Begin {
 	return b
 }
 
-// forget drops topics that are no more: the share coordinator does so, too.
-func (g *Group) forget(t *group.Turn) {
-	now := g.known()
-	gone := func(n record.Named) bool {
-		_, _, ok := g.o.Topics.ByID(n.Topic)
-		return !ok
+// endsWithin is after how long nobody tries to delete a state any more.
+const endsWithin = 15 * time.Second
+
+// ending are the topics whose states may be deleted at any moment: one that was begun now might go, too.
+func (g *Group) ending(t *group.Turn) (topics []record.Named) {
+	ends := map[protocol.TopicID]int64{}
+	for _, n := range g.known().Deleting {
+		at, known := g.ends[n.Topic]
+		if !known { // the coordinator before may still be at it
+			at = t.Now.Wall
+		}
+		if ends[n.Topic] = at; clock.Within(t.Now.Wall, at, endsWithin.Milliseconds()) {
+			topics = append(topics, n)
+		}
 	}
+	g.ends = ends
+	return topics
+}
+
+// gone says that a topic is no more.
+func (g *Group) gone(n record.Named) bool {
+	_, _, ok := g.o.Topics.ByID(n.Topic)
+	return !ok
+}
+
+// forget drops such topics: the share coordinator does so, too.
+func (g *Group) forget(t *group.Turn) {
+	now, gone := g.known(), g.gone
 	if !slices.ContainsFunc(slices.Concat(now.Initialized, now.Initializing, now.Deleting), gone) {
 		return
 	}
@@ -148,13 +175,14 @@ func (g *Group) start(t *group.Turn, topics []record.Named, starts map[Place]int
 	return &Begin{Epoch: g.Epoch(), Topics: topics, Starts: starts}
 }
 
-// Begun ends what was begun: the states are there, or they could not be made and are tried again.
+// Begun ends what was begun: the states are there, or not all could be made. Then they are tried again, and still
+// count as States.
 func (g *Group) Begun(t *group.Turn, b *Begin, made bool) {
 	now := g.known()
-	now.Initializing = without(now.Initializing, b.Topics)
 	if made {
 		now.Initialized = union(now.Initialized, b.Topics)
 	}
+	now.Initializing = without(now.Initializing, among(b.Topics, now.Initialized))
 	for i := range b.Topics {
 		delete(g.begun, b.Topics[i].Topic)
 	}
@@ -162,7 +190,9 @@ func (g *Group) Begun(t *group.Turn, b *Begin, made bool) {
 }
 
 // Initialized are the partitions that have a state.
-func (g *Group) Initialized() []record.Named { return g.known().Initialized }
+func (g *Group) Initialized() []record.Named {
+	return slices.DeleteFunc(slices.Clone(g.known().Initialized), g.gone)
+}
 
 // States are the partitions that have a state, or may have one.
 func (g *Group) States() []record.Named {
@@ -176,11 +206,15 @@ func (g *Group) States() []record.Named {
 			all = union(all, []record.Named{t})
 		}
 	}
-	return all
+	return slices.DeleteFunc(all, g.gone)
 }
 
-// Ends notes that the states of topics are being deleted; all is of States. When they are gone Ended says so.
-func (g *Group) Ends(t *group.Turn, topics []record.Named) {
+// Ends notes that the states of topics are being deleted; all is of States. When they are gone Ended says so. False:
+// somebody has joined since they were chosen.
+func (g *Group) Ends(t *group.Turn, topics []record.Named) bool {
+	if g.joined > 0 {
+		return false
+	}
 	now := g.known()
 	now.Initialized, now.Initializing = drop(now.Initialized, topics), drop(now.Initializing, topics)
 	bare := slices.Clone(topics)
@@ -190,9 +224,12 @@ func (g *Group) Ends(t *group.Turn, topics []record.Named) {
 	g.had = maps.Clone(g.had)
 	for _, n := range topics {
 		delete(g.had, n.Topic)
+		delete(g.ends, n.Topic)
 	}
 	now.Deleting = union(drop(now.Deleting, bare), bare)
 	g.set(t, record.KindShareStates, "", &now)
+	g.ending(t) // from now on
+	return true
 }
 
 // Ended notes that states are gone.
@@ -241,6 +278,12 @@ func (g *Group) Alter(t *group.Turn, r *kmsg.AlterShareGroupOffsetsRequest) (*km
 	if len(topics) == 0 {
 		return resp, nil
 	}
+	if len(drop(topics, g.ending(t))) < len(topics) { // clients ask again
+		code := protocol.CoordinatorLoadInProgress
+		resp.Topics, resp.ErrorCode, resp.ErrorMessage = nil, int16(code), text(code)
+		return resp, nil
+	}
+	g.forget(t)
 	return resp, g.start(t, topics, starts)
 }
 
