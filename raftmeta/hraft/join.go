@@ -105,6 +105,7 @@ func (n *Node) join() error {
 		return err
 	}
 	n.loops.Go(n.loop)
+	n.loops.Go(n.watchCommits)
 	if founded && n.pause(n.c.Timeout/4) || slices.Equal(n.voters(), []raft.ServerID{n.server().ID}) {
 		n.campaign() // the other founders have heard of the cluster by then
 	}

@@ -31,6 +31,7 @@ type trio struct {
 	o     [3]Options
 	c     [3]Cluster
 	nodes [3]atomic.Pointer[Node]
+	pass  [3]func(bytes int) bool // see filtered; nil: all does
 }
 
 func newTrio(t *testing.T) *trio {
@@ -52,6 +53,9 @@ func (r *trio) try(i int, patience time.Duration) (err error) {
 	c := r.c[i]
 	if c.Listener, err = net.Listen("tcp", c.Address); err != nil {
 		return err
+	}
+	if r.pass[i] != nil {
+		c.Listener = filtered{c.Listener, r.pass[i]}
 	}
 	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
 	defer cancel()

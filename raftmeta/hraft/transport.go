@@ -181,7 +181,7 @@ func (s *streams) Dial(to raft.ServerAddress, _ time.Duration) (net.Conn, error)
 	for {
 		c, err := n.dial(id, peerport.Raft, raftmeta.Route{})
 		if err == nil {
-			return bind(s.ctx, c), nil
+			return &outbound{Conn: bind(s.ctx, c), node: n}, nil
 		}
 		if in := n.run.Load(); in == nil || s.ctx.Err() != nil || in.raft.State() != raft.Leader || !n.has(id) ||
 			!n.pause(n.c.Timeout/8) {

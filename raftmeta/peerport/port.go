@@ -88,6 +88,7 @@ func (p *Port) Serve(l net.Listener) {
 		leave := waiting.enter(c)
 		go func() {
 			var from Hello
+			socket := c
 			c, err := p.secure(c, "")
 			if err == nil {
 				from, err = p.answer(c)
@@ -95,6 +96,9 @@ func (p *Port) Serve(l net.Listener) {
 			if !leave(err == nil) || err != nil || from.Kind == Survey {
 				_ = c.Close()
 				return
+			}
+			if from.Kind == Raft {
+				watchHost(socket)
 			}
 			p.Take(c, from)
 		}()
@@ -140,6 +144,9 @@ func (p *Port) Dial(addr string, kind Kind, to protocol.NodeID, r raftmeta.Route
 	c, err := p.names.dial(addr)
 	if err != nil {
 		return nil, Hello{}, err
+	}
+	if kind == Raft {
+		watchHost(c)
 	}
 	self := p.Self()
 	self.Kind, self.To, self.Route = kind, to, r
