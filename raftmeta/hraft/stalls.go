@@ -40,7 +40,7 @@ func (c *outbound) Write(b []byte) (int, error) {
 }
 
 // watchCommits has a leader fall silent that is followed and yet commits nothing, as when only its small packets
-// arrive. It cannot hand the lead on: that needs its last entry. Nor can the loop see to it, which waits for that entry.
+// arrive. It cannot hand the lead on: that needs its last entry. Nor can the loop do this: it waits for that entry.
 func (n *Node) watchCommits() {
 	const steps = 10 // as in latch.watch
 	var committed uint64

@@ -2,13 +2,15 @@ package peerport
 
 import (
 	"net"
+	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // deadAfter is for how long the other host may acknowledge nothing on a connection of raft.
 const deadAfter = 3 * Patience
+
+// tcpUserTimeout is TCP_USER_TIMEOUT of tcp(7), which package syscall lacks.
+const tcpUserTimeout = 18
 
 // watchHost has the kernel end a connection whose other end has gone without a word. The library reads a snapshot
 // without a deadline, and does nothing else meanwhile; by default that would take minutes. A socket that refuses is
@@ -21,7 +23,7 @@ func watchHost(c net.Conn) {
 	_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: Patience, Interval: time.Second})
 	if raw, err := tcp.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(deadAfter.Milliseconds()))
+			_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout, int(deadAfter.Milliseconds()))
 		})
 	}
 }
