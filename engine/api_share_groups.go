@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 
@@ -109,12 +110,8 @@ func (c *Core) shareGroupHeartbeat(rq *request.Request, req *kmsg.ShareGroupHear
 	})
 }
 
-// stateTries is how often a state is asked for while its coordinator loads, with statePause between. A group
-// waits for longer than that before it begins a state that was to be deleted.
-const (
-	stateTries = 100
-	statePause = clock.Instant(100_000_000)
-)
+// statePause is between two tries for a state whose coordinator is not ready.
+const statePause = 100 * time.Millisecond
 
 // stateCodes are of the partitions whose state could not be dealt with.
 type stateCodes map[shares.Place]protocol.Code
@@ -123,16 +120,20 @@ type stateCodes map[shares.Place]protocol.Code
 func (s stateCodes) of(topic protocol.TopicID) (code protocol.Code) {
 	for place, c := range s {
 		if place.Topic == topic {
-			code = max(code, c)
+			code = either(code, c)
 		}
 	}
 	return code
 }
 
+// either is an error if one of two codes is, the same in any order. UNKNOWN_SERVER_ERROR is below None.
+func either(a, b protocol.Code) protocol.Code { return cmp.Or(max(a, b), min(a, b)) }
+
 // eachState does something with the states of some partitions of a group. done gets the codes that are
 // not None.
 func (c *Core) eachState(name string, topics []record.Named, call func(k state.Key) *stateCall,
 	read func(resp kmsg.Response) protocol.Code, done func(c *Core, codes stateCodes)) {
+	until := c.now.Mono.Add(shares.TriesFor)
 	c.shares.ensureTopic(c, func(c *Core) {
 		codes, left := make(stateCodes), 1
 		settle := func(c *Core) {
@@ -140,12 +141,12 @@ func (c *Core) eachState(name string, topics []record.Named, call func(k state.K
 				done(c, codes)
 			}
 		}
-		var one func(c *Core, k state.Key, tries int)
-		one = func(c *Core, k state.Key, tries int) {
+		var one func(c *Core, k state.Key)
+		one = func(c *Core, k state.Key) {
 			c.toState(call(k), func(c *Core, resp kmsg.Response) {
 				code := read(resp)
-				if stateCode(code) == protocol.CoordinatorNotAvailable && tries > 1 {
-					c.timers.after(c.now.Mono+statePause, func(c *Core) { one(c, k, tries-1) })
+				if stateCode(code) == protocol.CoordinatorNotAvailable && c.now.Mono < until {
+					c.timers.after(c.now.Mono.Add(statePause), func(c *Core) { one(c, k) })
 					return
 				}
 				if code != protocol.None {
@@ -157,7 +158,7 @@ func (c *Core) eachState(name string, topics []record.Named, call func(k state.K
 		for _, t := range topics {
 			for _, n := range t.Partitions {
 				left++
-				one(c, state.Key{Group: name, Topic: t.Topic, Partition: n}, stateTries)
+				one(c, state.Key{Group: name, Topic: t.Topic, Partition: n})
 			}
 		}
 		settle(c)

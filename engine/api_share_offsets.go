@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,8 +28,10 @@ func (c *Core) describeShareGroupOffsets(rq *request.Request, req *kmsg.Describe
 		to.GroupID = names[i]
 		var topics []record.Named
 		if req.Groups[i].Topics == nil { // all
-			if m, _ := on.groups.rules.Members(shares.Name, names[i]); m != nil {
+			if m, code := on.groups.rules.Members(shares.Name, names[i]); m != nil {
 				topics = m.(*shares.Group).Initialized()
+			} else if stateCode(code) == protocol.CoordinatorNotAvailable { // it is not known that it has none
+				to.ErrorCode, to.ErrorMessage = int16(code), errorText(code)
 			}
 		}
 		for _, t := range req.Groups[i].Topics {
@@ -187,13 +190,10 @@ func (c *Core) deleteShareOffsets(rq *request.Request, req *kmsg.DeleteShareGrou
 
 // dropStates notes that states are to go, and then deletes them.
 func (c *Core) dropStates(name string, topics []record.Named, then func(c *Core, codes stateCodes)) {
-	var empty bool
-	ends := func(g *shares.Group, t *group.Turn) { empty = g.Ends(t, topics) }
+	var refusal protocol.Code
+	ends := func(g *shares.Group, t *group.Turn) { refusal = g.Ends(t, topics) }
 	c.shareStep(name, ends, func(c *Core, code protocol.Code) {
-		if code == protocol.None && !empty {
-			code = protocol.NonEmptyGroup
-		}
-		if code != protocol.None {
+		if code = cmp.Or(code, refusal); code != protocol.None {
 			codes := make(stateCodes)
 			for _, t := range topics {
 				codes[shares.Place{Topic: t.Topic}] = code
@@ -218,7 +218,7 @@ func (c *Core) emptyShares(name string, then func(c *Core, code protocol.Code)) 
 		code := protocol.None
 		for i := range topics {
 			if of := codes.of(topics[i].Topic); of != protocol.UnknownTopicOrPartition { // its states went with it
-				code = max(code, of)
+				code = either(code, of)
 			}
 		}
 		if code != protocol.NonEmptyGroup {

@@ -108,3 +108,20 @@ func TestCoordinatorAloneTimesOut(t *testing.T) {
 		return strings.Contains(at.Log(), "group=first offsets=plain/0")
 	})
 }
+
+// Who asks another broker must not hear that the group has no offsets.
+func TestShareOffsetsAreToldByTheCoordinatorAlone(t *testing.T) {
+	c := planTrio(t).start()
+	c.do("topic create plain")
+	c.do("group seek other --to end --topic plain") // now there are coordinators
+	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "g"}}}
+	await(t, "one answers, and two refuse", func() bool {
+		codes := map[protocol.Code]int{}
+		for _, n := range c.Nodes {
+			resp, err := brokers.Ask[*kmsg.DescribeShareGroupOffsetsResponse](n, req)
+			must(t, err)
+			codes[protocol.Code(resp.Groups[0].ErrorCode)]++
+		}
+		return codes[protocol.None] == 1 && codes[protocol.NotCoordinator] == 2
+	})
+}

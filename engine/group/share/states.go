@@ -126,8 +126,12 @@ func (g *Group) begin(t *group.Turn) *Begin {
 	return b
 }
 
-// endsWithin is after how long nobody tries to delete a state any more.
-const endsWithin = 15 * time.Second
+const (
+	// TriesFor is for how long the making or the deletion of a state may be tried again.
+	TriesFor = 10 * time.Second
+	// overWithin is after how long the last try is over, too.
+	overWithin = 2 * TriesFor
+)
 
 // ending are the topics whose states may be deleted at any moment: one that was begun now might go, too.
 func (g *Group) ending(t *group.Turn) (topics []record.Named) {
@@ -137,7 +141,7 @@ func (g *Group) ending(t *group.Turn) (topics []record.Named) {
 		if !known { // the coordinator before may still be at it
 			at = t.Now.Wall
 		}
-		if ends[n.Topic] = at; clock.Within(t.Now.Wall, at, endsWithin.Milliseconds()) {
+		if ends[n.Topic] = at; clock.Within(t.Now.Wall, at, overWithin.Milliseconds()) {
 			topics = append(topics, n)
 		}
 	}
@@ -167,6 +171,10 @@ func (g *Group) forget(t *group.Turn) {
 func (g *Group) start(t *group.Turn, topics []record.Named, starts map[Place]int64) *Begin {
 	now := g.known()
 	now.Initializing = union(now.Initializing, topics)
+	if len(now.Deleting) > 0 { // what a deletion has left of the other partitions must not be forgotten
+		left := without(g.States(), now.Initialized)
+		now.Initializing = union(now.Initializing, drop(left, drop(left, topics)))
+	}
 	now.Deleting = drop(now.Deleting, topics)
 	g.set(t, record.KindShareStates, "", &now)
 	for i := range topics {
@@ -180,7 +188,7 @@ func (g *Group) start(t *group.Turn, topics []record.Named, starts map[Place]int
 func (g *Group) Begun(t *group.Turn, b *Begin, made bool) {
 	now := g.known()
 	if made {
-		now.Initialized = union(now.Initialized, b.Topics)
+		now.Initialized = union(now.Initialized, among(b.Topics, now.Initializing))
 	}
 	now.Initializing = without(now.Initializing, among(b.Topics, now.Initialized))
 	for i := range b.Topics {
@@ -209,11 +217,16 @@ func (g *Group) States() []record.Named {
 	return slices.DeleteFunc(all, g.gone)
 }
 
-// Ends notes that the states of topics are being deleted; all is of States. When they are gone Ended says so. False:
-// somebody has joined since they were chosen.
-func (g *Group) Ends(t *group.Turn, topics []record.Named) bool {
+// Ends notes that the states of topics are being deleted; all is of States. When they are gone Ended says so.
+// NON_EMPTY_GROUP: somebody has joined since they were chosen. COORDINATOR_LOAD_IN_PROGRESS: some are being made.
+func (g *Group) Ends(t *group.Turn, topics []record.Named) protocol.Code {
 	if g.joined > 0 {
-		return false
+		return protocol.NonEmptyGroup
+	}
+	for _, n := range topics {
+		if at, begun := g.begun[n.Topic]; begun && clock.Within(t.Now.Wall, at, overWithin.Milliseconds()) {
+			return protocol.CoordinatorLoadInProgress
+		}
 	}
 	now := g.known()
 	now.Initialized, now.Initializing = drop(now.Initialized, topics), drop(now.Initializing, topics)
@@ -229,7 +242,7 @@ func (g *Group) Ends(t *group.Turn, topics []record.Named) bool {
 	now.Deleting = union(drop(now.Deleting, bare), bare)
 	g.set(t, record.KindShareStates, "", &now)
 	g.ending(t) // from now on
-	return true
+	return protocol.None
 }
 
 // Ended notes that states are gone.

@@ -41,13 +41,13 @@ func withStates() *local {
 func TestNoStateIsBegunBesideItsDeletion(t *testing.T) {
 	for name, over := range map[string]func(l *local, topics []record.Named){
 		"done":     func(l *local, topics []record.Named) { l.g.Ended(&l.turn, topics) },
-		"given up": func(l *local, _ []record.Named) { l.sleep(endsWithin) },
+		"given up": func(l *local, _ []record.Named) { l.sleep(overWithin) },
 		"by another coordinator": func(l *local, _ []record.Named) {
 			l.g.ends = nil
 			if l.sleep(time.Hour); l.join() != nil {
 				t.Error("a new coordinator does not wait")
 			}
-			l.sleep(endsWithin)
+			l.sleep(overWithin)
 		},
 	} {
 		l := withStates()
@@ -68,8 +68,33 @@ func TestNoStateIsBegunBesideItsDeletion(t *testing.T) {
 func TestStatesOfMembersDoNotEnd(t *testing.T) {
 	l := withStates()
 	topics := l.g.States()
-	if l.join(); l.g.Ends(&l.turn, topics) || len(l.g.Initialized()) == 0 {
+	if l.join(); l.g.Ends(&l.turn, topics) != protocol.NonEmptyGroup || len(l.g.Initialized()) == 0 {
 		t.Error("they end")
+	}
+}
+
+func TestNoDeletionBesideABeginning(t *testing.T) {
+	l := withStates()
+	_, begin := l.alter()
+	if code := l.g.Ends(&l.turn, l.g.States()); code != protocol.CoordinatorLoadInProgress {
+		t.Error(code)
+	}
+	l.sleep(overWithin)
+	topics := l.g.States()
+	l.g.Ends(&l.turn, topics)
+	l.g.Ended(&l.turn, topics)
+	if l.g.Begun(&l.turn, begin, true); len(l.g.Initialized()) > 0 {
+		t.Errorf("a late answer brings back %v", l.g.Initialized())
+	}
+}
+
+func TestAlteringSomeForgetsNoUndeletedState(t *testing.T) {
+	l := withStates()
+	l.g.Ends(&l.turn, l.g.States())
+	l.sleep(overWithin)
+	_, begin := l.alter()
+	if l.g.Begun(&l.turn, begin, true); len(l.g.States()[0].Partitions) != 4 {
+		t.Error(l.g.States())
 	}
 }
 
