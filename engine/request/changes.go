@@ -243,9 +243,11 @@ func (rq *Request) tellReset(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCom
 			list.add(Short(t.Topic) + "/" + offsetText(p.Partition, req.Topics[i].Partitions[j].Offset))
 		}
 	}
-	if list.count > 0 || code != 0 {
-		rq.tell(outcome{"offsets set", "offsets not set", code, nil,
-			[]any{"group", Short(req.Group), "offsets", list.String()}})
+	if list.count > 0 {
+		rq.tell(outcome{done: "offsets set", about: []any{"group", Short(req.Group), "offsets", list.String()}})
+	}
+	if code != 0 {
+		rq.tell(outcome{refused: "offsets not set", code: code, about: []any{"group", Short(req.Group)}})
 	}
 }
 

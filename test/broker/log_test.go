@@ -8,6 +8,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // logged is a line of a log in JSON.
@@ -153,4 +155,18 @@ func TestLogTellsWhyConnectionsEnd(t *testing.T) {
 		_, _ = io.ReadAll(conn) // until it is closed
 		p.says(t, "closing connection", append(c.want, "address", "127.0.0.1")...)
 	}
+}
+
+func TestResetInPartIsToldAsBoth(t *testing.T) {
+	p := Start(t, "", append(small, "--log-format", "json")...)
+	for _, line := range []string{"topic create plain -p 1", "group seek g --to latest --topic plain"} {
+		if code, _, errs := p.cli(t, "", strings.Fields(line)...); code != 0 {
+			t.Fatal(errs)
+		}
+	}
+	req := commitOf("g", 7).(*kmsg.OffsetCommitRequest)
+	req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: 1})
+	exchange(t, p.Dial(t), req)
+	p.says(t, "offsets set", "offsets", "plain/0:7")
+	p.says(t, "offsets not set", "result", "UNKNOWN_TOPIC_OR_PARTITION")
 }
