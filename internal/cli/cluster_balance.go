@@ -102,8 +102,27 @@ func (m *mover) run(ctx context.Context) error {
 	if refusal == nil {
 		refusal = m.arrived(ctx, moves)
 	}
-	_, err = Ask[*kmsg.ElectLeadersResponse](ctx, m.App, &kmsg.ElectLeadersRequest{TimeoutMillis: m.millis()})
-	return cmp.Or(refusal, err)
+	return cmp.Or(refusal, m.elect(ctx))
+}
+
+// elect has the preferred replicas lead. Where one cannot, the moves are done all the same.
+func (m *mover) elect(ctx context.Context) error {
+	resp, err := Ask[*kmsg.ElectLeadersResponse](ctx, m.App, &kmsg.ElectLeadersRequest{TimeoutMillis: m.millis()})
+	if err != nil {
+		return err
+	}
+	left, why := 0, int16(0)
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode != 0 && p.ErrorCode != kerr.ElectionNotNeeded.Code {
+				left, why = left+1, p.ErrorCode
+			}
+		}
+	}
+	if left > 0 {
+		fmt.Fprintf(m.progress, "%d partitions are not led by their preferred replica: %s\n", left, codeName(why))
+	}
+	return Refused("the election of preferred leaders", resp.ErrorCode, nil)
 }
 
 // tellUndo prints the commands that do what was left undone. A later run would take the throttles for an operator's.

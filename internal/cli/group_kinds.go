@@ -48,7 +48,7 @@ func (a *App) describeGroup(ctx context.Context, group string) (*groupView, erro
 			return v, v.streams(ctx, a, group)
 		}
 	}
-	return v, nil
+	return v, Refused("group "+group, listed.ErrorCode, nil) // a list that is not whole does not say that it is dead
 }
 
 func (v *groupView) give(o owner, topic string, partitions []int32) {
