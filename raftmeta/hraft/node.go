@@ -35,7 +35,7 @@ type Cluster struct {
 	Timeout time.Duration
 	// Stall is how long a write of the log may take; 0: 10 s. A leader whose disk hangs would go on with its
 	// heartbeats, so that nobody takes over (hashicorp/raft #503): it ends instead. One that commits nothing for so
-	// long leaves the lead to others.
+	// long may leave the lead to others.
 	Stall time.Duration
 
 	Console func(net.Conn) // serves and closes what another broker's console has dialled; may be nil
@@ -61,6 +61,7 @@ type Node struct {
 	office  office
 	waiting atomic.Int32 // proposals
 	ahead   atomic.Int64 // QuorumFigures.ClockAhead
+	broken  atomic.Int32 // requests of raft, since watchCommits last looked
 	silent  atomic.Bool  // it sends nothing of raft: see watchCommits
 	told    sync.Map     // by node: when the log last said that it cannot be reached
 

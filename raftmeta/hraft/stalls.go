@@ -36,21 +36,31 @@ func (c *outbound) Write(b []byte) (int, error) {
 	if !c.deadline.IsZero() {
 		_ = c.SetDeadline(c.deadline.Add(time.Duration(len(b)) * time.Second / slowestLink)) // else Write fails
 	}
-	return c.Conn.Write(b)
+	return c.count(c.Conn.Write(b))
 }
 
-// watchCommits has a leader fall silent that is followed and yet commits nothing, as when only its small packets
-// arrive. It cannot hand the lead on: that needs its last entry. Nor can the loop do this: it waits for that entry.
+func (c *outbound) Read(b []byte) (int, error) { return c.count(c.Conn.Read(b)) }
+
+func (c *outbound) count(n int, err error) (int, error) {
+	if err != nil {
+		c.node.broken.Add(1)
+	}
+	return n, err
+}
+
+// watchCommits has a leader fall silent that is followed, commits nothing, and whose requests break off, as when only
+// its small packets arrive. One that is only slow with a snapshot goes on. It cannot hand the lead on: that needs its
+// last entry. Nor can the loop do this: it waits for that entry.
 func (n *Node) watchCommits() {
 	const steps = 10 // as in latch.watch
 	var committed uint64
 	for stuck := 0; n.pause(n.latch.patience / steps); {
-		r, before := n.raft(), committed
+		r, before, broken := n.raft(), committed, n.broken.Swap(0)
 		if committed = r.CommitIndex(); committed != before || committed >= r.LastIndex() || r.State() != raft.Leader {
 			stuck = 0
-		} else if stuck++; stuck == steps {
-			n.o.Log.Error("the other voters answer, but do not take new metadata: one of them is left to lead. "+
-				"Are large packets lost?", "waited", n.latch.patience.String())
+		} else if stuck++; stuck >= steps && broken > 0 {
+			n.o.Log.Error("the other voters answer, but new metadata does not reach them: one of them is left to " +
+				"lead. Are large packets lost?")
 			n.silent.Store(true)
 			n.pause(5 * n.c.Timeout) // they notice after three at most
 			n.silent.Store(false)

@@ -63,17 +63,23 @@ func TestLeaderWhoseLargePacketsAreLostIsReplaced(t *testing.T) {
 	r.same()
 }
 
+// Nothing is committed without it, for longer than a leader may take.
 func TestMemberBehindASlowLinkCatchesUp(t *testing.T) {
 	const rate = 4 << 20 // what sockets hold arrives in any case
-	r := newTrio(t).start(0, 1, 2)
+	r := newTrio(t)
+	for i := range r.c {
+		r.c[i].Stall = 3 * time.Second
+	}
+	r.start(0, 1, 2).until("three voters", func() bool { return len(r.nodes[r.leader()].Load().voters()) == 3 })
 	r.same()
 	r.kill(0)
 	for range 5 {
 		proposed(r.nodes[r.leader()].Load(), largeCommand(rate)) // the log has it, refused or not
 	}
+	r.kill(3 - r.leader())
 	r.pass[0] = func(bytes int) bool {
 		time.Sleep(time.Duration(bytes) * time.Second / rate)
 		return true
 	}
-	r.start(0).same()
+	r.start(0).agree(raftmeta.SetFeatures{})
 }
