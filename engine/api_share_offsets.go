@@ -143,7 +143,7 @@ func (c *Core) deleteShareOffsets(rq *request.Request, req *kmsg.DeleteShareGrou
 		resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
 		answer := func(on *Core) { on.call(home, func(*Core) { rq.Answer(resp) }) }
 		refuse := func(on *Core, code protocol.Code) {
-			resp.ErrorCode, resp.ErrorMessage = int16(code), errorText(code)
+			resp.Topics, resp.ErrorCode, resp.ErrorMessage = nil, int16(code), errorText(code)
 			answer(on)
 		}
 		m, code := on.groups.rules.Members(shares.Name, req.GroupID)
@@ -177,7 +177,7 @@ func (c *Core) deleteShareOffsets(rq *request.Request, req *kmsg.DeleteShareGrou
 			answer(on)
 			return
 		}
-		on.dropStates(req.GroupID, topics, func(on *Core, codes stateCodes) {
+		on.dropStates(req.GroupID, topics, refuse, func(on *Core, codes stateCodes) {
 			for i := range resp.Topics {
 				if code := codes.of(resp.Topics[i].TopicID); code != protocol.None {
 					resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = int16(code), errorText(code)
@@ -188,17 +188,14 @@ func (c *Core) deleteShareOffsets(rq *request.Request, req *kmsg.DeleteShareGrou
 	})
 }
 
-// dropStates notes that states are to go, and then deletes them.
-func (c *Core) dropStates(name string, topics []record.Named, then func(c *Core, codes stateCodes)) {
+// dropStates notes that states are to go, and then deletes them. If the group does not let them go, refuse gets why.
+func (c *Core) dropStates(name string, topics []record.Named, refuse func(c *Core, code protocol.Code),
+	then func(c *Core, codes stateCodes)) {
 	var refusal protocol.Code
 	ends := func(g *shares.Group, t *group.Turn) { refusal = g.Ends(t, topics) }
 	c.shareStep(name, ends, func(c *Core, code protocol.Code) {
 		if code = cmp.Or(code, refusal); code != protocol.None {
-			codes := make(stateCodes)
-			for _, t := range topics {
-				codes[shares.Place{Topic: t.Topic}] = code
-			}
-			then(c, codes)
+			refuse(c, code)
 			return
 		}
 		c.endStates(name, topics, then)
@@ -214,16 +211,13 @@ func (c *Core) emptyShares(name string, then func(c *Core, code protocol.Code)) 
 		return
 	}
 	topics := m.(*shares.Group).States()
-	c.dropStates(name, topics, func(c *Core, codes stateCodes) {
+	c.dropStates(name, topics, then, func(c *Core, codes stateCodes) {
 		code := protocol.None
 		for i := range topics {
 			if of := codes.of(topics[i].Topic); of != protocol.UnknownTopicOrPartition { // its states went with it
 				code = either(code, of)
 			}
 		}
-		if code != protocol.NonEmptyGroup {
-			code = stateCode(code)
-		}
-		then(c, code)
+		then(c, stateCode(code))
 	})
 }

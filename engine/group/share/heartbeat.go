@@ -113,7 +113,8 @@ func (g *Group) settle(t *group.Turn) *Begin {
 		return nil
 	}
 	b := g.begin(t)
-	if len(g.known().Initializing)+len(g.ending(t)) == 0 && !g.idle() {
+	wanted := func(n record.Named) bool { return g.Subscribes(n.Name) }
+	if !slices.ContainsFunc(slices.Concat(g.known().Initializing, g.ending(t)), wanted) && !g.idle() {
 		g.settled = version
 	}
 	return b
