@@ -64,7 +64,7 @@ func (s *Shard) eraseTurn(out *Effects) {
 // it the readers of a broker that nobody writes to.
 func (s *Shard) lookForRoom() {
 	s.erasure.running = true
-	files, dirs, least := s.o.FS, s.o.logDirs(), s.o.reserveSize(s.cores)
+	files, dirs, least := s.o.FS, s.o.logDirs(), s.o.reserveSize(s.cores)+s.Stats().DirtyBytes*int64(s.cores)
 	s.job(jobEraseRoom, nil, func() any {
 		for _, dir := range dirs {
 			if free, err := files.Free(dir); err == nil && free < least {

@@ -1,7 +1,8 @@
 package segment
 
 import (
-	"fmt"
+	"cmp"
+	"errors"
 	"time"
 
 	"millrace/internal/clock"
@@ -11,15 +12,17 @@ import (
 // wait for: behind segments that hang, a shard serves on until its journal or its memory is full.
 
 const (
-	// hangsAfter is when Condition tells of it: the time after which Linux gives up a command to a disk.
-	hangsAfter = 30 * time.Second
-	// slowWork is allowed to all but commits however impatient the caller is: a job may be about many files.
-	slowWork = 10 * time.Second
+	// commitPatience is that of Condition.
+	commitPatience = 6 * time.Second
+	// Reads and writes of segments get so many times as long as a commit, for they may queue; slowLeast in any case.
+	slowTimes, slowLeast = 5, 10 * time.Second
+	// And jobs that sync thousands of files, or a whole file system, so many times as long as those.
+	longTimes = 4
 )
 
-// Hangs says that clients wait for an operation on a disk that began more than patience ago.
+// Hangs says that clients wait for an operation on a disk that has taken too long. patience is that for a commit.
 func (s *Shard) Hangs(now clock.Instant, patience time.Duration) bool {
-	slow, awaited := max(patience, slowWork), s.crowded // until then somebody has waited for segments to be written
+	slow, awaited := max(slowTimes*patience, slowLeast), s.crowded // until then a producer has waited for segments
 	if len(s.through.logs) > 0 {
 		awaited = now
 	}
@@ -36,30 +39,45 @@ func (s *Shard) Hangs(now clock.Instant, patience time.Duration) bool {
 		}
 	}
 	for j := range s.jobs.All {
-		until := j.since
+		until, allowed := j.since, slow
 		switch j.kind {
 		case jobFill:
 			until = now
-		case jobJournal, jobPrepare, jobFlush, jobCheckpoint, jobComplete, jobMove, jobTruncate, jobSwitch:
+		case jobPrepare, jobFlush:
 			until = awaited
+		case jobJournal, jobCheckpoint, jobComplete, jobMove, jobTruncate, jobSwitch:
+			until, allowed = s.crowded, longTimes*slow
 		}
-		if j.since != 0 && until.Sub(j.since) > slow {
+		if j.since != 0 && until.Sub(j.since) > allowed {
 			return true
 		}
 	}
 	return false
 }
 
-// tellHanging says once when that begins, and once when it is over.
+// hanging is what tellHanging has found.
+type hanging struct {
+	since clock.Instant // at each look; 0: not at the last
+	told  bool
+}
+
+var errHangs = errors.New("storage hangs: clients wait for a disk that does not answer")
+
+// tellHanging says once when that begins, and once when it is over. One look is not believed: the process may have
+// been stopped for a while.
 func (s *Shard) tellHanging() {
-	hangs := s.Hangs(s.now.Mono, hangsAfter)
-	if hangs == s.hanging {
+	h := &s.hanging
+	if h.since = cmp.Or(h.since, s.now.Mono); !s.Hangs(s.now.Mono, commitPatience) {
+		h.since = 0
+	}
+	hangs := h.since != 0 && s.now.Mono.Sub(h.since) > commitPatience
+	if hangs == h.told {
 		return
 	}
 	var err error
-	if s.hanging = hangs; hangs {
-		err = fmt.Errorf("a disk has not answered for %v", hangsAfter)
-		s.log.Error("storage hangs: clients wait until the disk answers", "core", s.core, "err", err)
+	if h.told = hangs; hangs {
+		err = errHangs
+		s.log.Error(err.Error(), "core", s.core)
 	} else {
 		s.log.Info("the disk answers again", "core", s.core)
 	}

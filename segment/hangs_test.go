@@ -47,15 +47,21 @@ func TestSegmentsThatHangShowWhenProducersWait(t *testing.T) {
 			for len(held) == 0 {
 				send()
 			}
-			r.now.Mono = r.now.Mono.Add(time.Minute)
+			r.now.Mono = r.now.Mono.Add(3 * time.Minute)
 			if r.hang(&held, stuck); s.Hangs(r.now.Mono, time.Second) {
 				t.Error("it hangs though nobody waits")
 			}
 			for range 500 {
 				send()
 			}
-			r.now.Mono = r.now.Mono.Add(retentionEvery)
-			room := send()
+			room := Admitted
+			for looks := range 3 {
+				if _, err := s.Condition(); err != nil && looks < 2 {
+					t.Errorf("it is told after %d looks", looks)
+				}
+				r.now.Mono = r.now.Mono.Add(retentionEvery)
+				room = send()
+			}
 			if _, err := s.Condition(); room != Wait || !s.Hangs(r.now.Mono, time.Second) || err == nil {
 				t.Fatalf("admission %d, condition %v", room, err)
 			}
@@ -68,6 +74,27 @@ func TestSegmentsThatHangShowWhenProducersWait(t *testing.T) {
 			r.stop()
 		})
 	}
+}
+
+// Producers wait for a checkpoint by design.
+func TestSlowCheckpointDoesNotHang(t *testing.T) {
+	r := newRig(t, 0)
+	r.topic(1, 1, DefaultConfig())
+	r.open()
+	s, v := r.shards[0], makeBatch(t, 1, 10_000, r.now.Wall, 0)
+	var held []effect
+	for range 600 { // a minute
+		if s.Admit(len(v)) == Admitted {
+			s.AppendLeader(r.log(firstTP), v, 1, r.now.Wall)
+		}
+		r.now.Mono = r.now.Mono.Add(100 * time.Millisecond)
+		r.hang(&held, stuckJob(jobCheckpoint))
+	}
+	if s.Admit(len(v)) != Wait || s.Hangs(r.now.Mono, commitPatience) {
+		t.Errorf("admission %d, hangs %t", s.Admit(len(v)), s.Hangs(r.now.Mono, commitPatience))
+	}
+	r.waiting = append(r.waiting, held...)
+	r.stop()
 }
 
 func TestCommitsAndReadsThatHang(t *testing.T) {
@@ -89,7 +116,7 @@ func TestCommitsAndReadsThatHang(t *testing.T) {
 		r.waiting = append(r.waiting, held...)
 	}
 	id := s.Read(l, 0, 20, 1<<20, false)
-	shows("read", slowWork, func(s *Shard, e effect) bool { return stuckOp(opRead)(s, e) || stuckJob(jobFill)(s, e) })
+	shows("read", slowLeast, func(s *Shard, e effect) bool { return stuckOp(opRead)(s, e) || stuckJob(jobFill)(s, e) })
 	res := r.await(s, id)
 	if r.take(s, res); res.Code != protocol.None {
 		t.Error(res.Code)

@@ -70,7 +70,7 @@ type Shard struct {
 	waits          waiting       // and how it is told
 	missing        int           // times that a file was missing, since the last checkpoint
 	crowded        clock.Instant // when a producer last had to wait for room
-	hanging        bool          // Condition says so
+	hanging        hanging
 	recovering     bool
 	drained        bool
 	partly         bool          // drained on a full disk: not all is in segments
@@ -364,7 +364,7 @@ const keptBack = 8
 func (s *Shard) Admit(bytes int) Admission {
 	total, _ := s.j.Size()
 	room := s.admit(int64(bytes), total/keptBack)
-	if room == Wait && !s.j.Behind(int64(bytes)) {
+	if room == Wait && bytes > 0 && !s.j.Behind(int64(bytes)) {
 		s.crowded = s.turn
 	}
 	return room

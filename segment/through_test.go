@@ -5,6 +5,7 @@ import (
 	"errors"
 	"syscall"
 	"testing"
+	"time"
 
 	"millrace/internal/vfs"
 	"millrace/protocol"
@@ -226,7 +227,7 @@ func TestWriteThroughCountsAsACommit(t *testing.T) {
 	s := r.shards[0]
 	begun := s.Commits()
 	r.put(1, throughSize)
-	hangs := func() bool { return s.Hangs(r.now.Mono.Add(hangsAfter), 0) }
+	hangs := func() bool { return s.Hangs(r.now.Mono.Add(time.Minute), 0) }
 	if r.turn(); s.j.Last().Flying || s.Commits() == begun || !hangs() {
 		t.Errorf("the journal writes: %v; begun: %d; would hang: %v", s.j.Last().Flying, s.Commits()-begun, hangs())
 	}
