@@ -94,6 +94,9 @@ func clusterHealth(a *App) *cobra.Command {
 				}
 			}
 		}
+		if a.quorumLost(ctx) {
+			v.Controller = -1
+		}
 		v.Healthy = v.Controller >= 0 && len(v.Leaderless) == 0 && len(v.UnderReplicated) == 0
 		t := NewTable("", "HEALTHY", "CONTROLLER", "BROKERS", "TOPICS", "PARTITIONS", "LEADERLESS", "UNDER-REPLICATED")
 		t.Row(v.Healthy, v.Controller, v.Brokers, v.Topics, v.Partitions, len(v.Leaderless), len(v.UnderReplicated))
@@ -101,7 +104,8 @@ func clusterHealth(a *App) *cobra.Command {
 			return err
 		}
 		if !v.Healthy {
-			return Failed("not healthy: leaderless %v, under-replicated %v", v.Leaderless, v.UnderReplicated)
+			return Failed("not healthy: controller %d, leaderless %v, under-replicated %v", v.Controller, v.Leaderless,
+				v.UnderReplicated)
 		}
 		return nil
 	})

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/internal/cli/balance"
@@ -106,9 +107,7 @@ type voterRow struct {
 
 func (a *App) quorum(ctx context.Context) ([]voterRow, *Table, error) {
 	t := NewTable("QUORUM", "ID", "DIRECTORY", "ROLE", "LAG")
-	resp, err := Ask[*kmsg.DescribeQuorumResponse](ctx, a, &kmsg.DescribeQuorumRequest{
-		Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata",
-			Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}})
+	resp, err := a.describeQuorum(ctx)
 	if err == nil && resp.ErrorCode != 0 {
 		err = Refused("the quorum", resp.ErrorCode, resp.ErrorMessage)
 	}
@@ -237,4 +236,20 @@ func (a *App) dispensable(ctx context.Context, id int32, lost bool) error {
 		return Failed("broker %d has a vote: 'millrace cluster voters remove %d' takes it", id, id)
 	}
 	return err
+}
+
+func (a *App) describeQuorum(ctx context.Context) (*kmsg.DescribeQuorumResponse, error) {
+	return Ask[*kmsg.DescribeQuorumResponse](ctx, a, &kmsg.DescribeQuorumRequest{
+		Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata",
+			Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}})
+}
+
+// quorumLost says that no controller answers. Metadata cannot tell: it always names one, and without a controller
+// nobody is fenced. False, too, for who may not ask.
+func (a *App) quorumLost(ctx context.Context) bool {
+	resp, err := a.describeQuorum(ctx)
+	if err != nil {
+		return ctx.Err() != nil // else it may be a Kafka without one
+	}
+	return resp.ErrorCode != 0 && resp.ErrorCode != kerr.ClusterAuthorizationFailed.Code
 }

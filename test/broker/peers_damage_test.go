@@ -106,3 +106,14 @@ func TestLeaderWhoseSegmentsHangGivesWay(t *testing.T) {
 		t.Error("the leader has not said why it is silent")
 	}
 }
+
+// Nobody is left to fence the dead, so all partitions look well.
+func TestNoHealthWithoutAQuorum(t *testing.T) {
+	c := planTrio(t).start()
+	c.do("cluster health")
+	for _, n := range c.Nodes[1:] {
+		n.Kill()
+	}
+	c.Nodes = c.Nodes[:1]
+	c.refuses("cluster health", "controller -1")
+}
