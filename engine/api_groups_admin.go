@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -84,6 +85,9 @@ func (c *Core) listGroups(rq *request.Request, req *kmsg.ListGroupsRequest) {
 	codes := make([]protocol.Code, c.cores())
 	c.gather(c.everyCore(), func(on *Core, i int, ok func()) {
 		lists[i], codes[i] = on.groups.rules.List(req.StatesFilter, req.TypesFilter, nil)
+		if codes[i] = cmp.Or(codes[i], on.groups.incomplete(on)); codes[i] != protocol.None {
+			lists[i] = nil
+		}
 		ok()
 	}, func() {
 		for i := range lists {

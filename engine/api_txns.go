@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/authz"
@@ -86,6 +88,7 @@ func (c *Core) listTransactions(rq *request.Request, req *kmsg.ListTransactionsR
 	codes := make([]protocol.Code, c.cores())
 	c.gather(c.everyCore(), func(on *Core, i int, ok func()) {
 		lists[i], codes[i] = on.txns.rules.List(on.now, &filter, nil)
+		codes[i] = cmp.Or(codes[i], on.txns.incomplete(on))
 		ok()
 	}, func() {
 		for i := range lists {

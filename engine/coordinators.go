@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"time"
 
 	"millrace/engine/admin"
@@ -97,6 +98,15 @@ func (co *coordinator) coreOf(c *Core, id string) int {
 		return top.parts[coord.PartitionOf(id, co.parts)].core
 	}
 	return c.id
+}
+
+// incomplete is the code for a list of all while a partition goes to another core: for a moment none has it.
+func (co *coordinator) incomplete(c *Core) protocol.Code {
+	if top := c.topics.byName[co.topic]; top != nil &&
+		slices.ContainsFunc(top.parts, func(o owner) bool { return o.migrating }) {
+		return protocol.CoordinatorLoadInProgress
+	}
+	return protocol.None
 }
 
 // hasTopic says that nobody has to wait for it.

@@ -207,6 +207,7 @@ func (c *Core) partitionFigures() []status.Partition {
 			Core: c.id, Leader: meta.Leader, Epoch: p.epoch, Replicas: len(meta.Replicas),
 			InSync: len(meta.ISR), Start: m.Start, Stable: m.LastStable, High: m.High, End: m.End,
 			Bytes: p.Log.Bytes(), MessagesIn: p.messagesIn, BytesIn: p.bytesIn, BytesOut: p.bytesOut,
+			Behind: !slices.Contains(meta.ISR, c.cfg.NodeID),
 		})
 		if f := &list[len(list)-1]; p.Leads() {
 			records, since := p.Leader.Lag(c.now.Mono, m.End)
@@ -242,7 +243,7 @@ func (b *Broker) fillLag(s *status.Snapshot) {
 			o := &s.Groups[i].Offsets[j]
 			at, here := slices.BinarySearchFunc(s.Partitions, status.Partition{Topic: o.Topic, Partition: o.Partition},
 				byName)
-			if !here {
+			if !here || s.Partitions[at].Behind {
 				continue
 			}
 			p := &s.Partitions[at]

@@ -1,22 +1,32 @@
 package engine
 
 import (
+	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"millrace/engine/share/state"
 	"millrace/internal/admin/status"
+	"millrace/protocol"
 )
 
 // ExplainGroup says what a group waits for, nil if there is none.
 func (b *Broker) ExplainGroup(name string) (*status.GroupState, error) {
+	var loads atomic.Bool
 	answers, err := ask(b, func(c *Core) *status.GroupState {
+		if _, code := c.groups.rules.Members("", name); code == protocol.CoordinatorLoadInProgress {
+			loads.Store(true)
+		}
 		return c.groups.rules.Explain(c.now, name)
 	}, func(**status.GroupState) {})
 	if err != nil {
 		return nil, err
 	}
 	i := slices.IndexFunc(answers, func(s *status.GroupState) bool { return s != nil })
+	if i < 0 && loads.Load() {
+		return nil, errors.New("its coordinator is loading")
+	}
 	if i < 0 {
 		return nil, nil
 	}
@@ -41,7 +51,7 @@ func (b *Broker) ExplainGroup(name string) (*status.GroupState, error) {
 }
 
 func (c *Core) groupFigures() []status.Group {
-	listed, _ := c.groups.rules.List(nil, nil, nil)
+	listed, _ := c.groups.rules.List(nil, nil, nil) // of the partitions that are loaded
 	byName := make(map[string]*status.Group, len(listed))
 	groups := make([]status.Group, len(listed))
 	for i, g := range listed {

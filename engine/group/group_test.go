@@ -154,6 +154,17 @@ func TestNoLagByOffsetsOfAFormerTopic(t *testing.T) {
 	}
 }
 
+func TestLoadingPartitionHidesOnlyItsOwnGroups(t *testing.T) {
+	s := newStage(t, Defaults())
+	s.run("commit at=t-0:5")
+	other := (homeOf("g") + 1) % offsetsParts
+	s.c.Unload(s.now, other, &s.out)
+	s.c.Loading(other, offsetsParts)
+	if listed, code := s.c.List(nil, nil, nil); len(listed) != 1 || code != protocol.CoordinatorLoadInProgress {
+		t.Errorf("%v, %v", listed, code)
+	}
+}
+
 // Every version of OffsetFetch gets the same offsets in its own form.
 func TestFetchVersions(t *testing.T) {
 	s := newStage(t, Defaults())

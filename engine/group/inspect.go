@@ -57,16 +57,15 @@ func (c *Coordinator) Describe(version int16, name string) kmsg.DescribeGroupsRe
 }
 
 // List appends the groups that pass the filters of ListGroups to dst; an empty filter lets
-// all pass. The code is COORDINATOR_LOAD_IN_PROGRESS while a partition loads.
+// all pass. The code is COORDINATOR_LOAD_IN_PROGRESS while a partition loads: its groups are left out.
 func (c *Coordinator) List(states, types []string, dst []kmsg.ListGroupsResponseGroup) (
 	[]kmsg.ListGroupsResponseGroup, protocol.Code) {
+	ofType, inState, code := filterOf(types), filterOf(states), protocol.None
 	for _, p := range c.order {
 		if p.loading {
-			return dst, protocol.CoordinatorLoadInProgress
+			code = protocol.CoordinatorLoadInProgress
+			continue
 		}
-	}
-	ofType, inState := filterOf(types), filterOf(states)
-	for _, p := range c.order {
 		for _, g := range p.list {
 			l := kmsg.NewListGroupsResponseGroup()
 			l.Group, l.ProtocolType = g.name, g.protocolType
@@ -80,7 +79,7 @@ func (c *Coordinator) List(states, types []string, dst []kmsg.ListGroupsResponse
 			}
 		}
 	}
-	return dst, protocol.None
+	return dst, code
 }
 
 // filter is of words in lower case; an empty one lets all pass.

@@ -58,7 +58,7 @@ func sample() *fakeSource {
 		{Topic: "t", Partition: 1, Leader: 1, Replicas: 1, InSync: 1, Start: 3, High: 13, Bytes: 100, MessagesIn: 10},
 	}
 	f.snap.Groups = []status.Group{{Name: "g", State: "Stable", Members: 2, Offsets: []status.GroupOffset{
-		{Topic: "t", Committed: 2, Lag: 10, LagTime: 1.5}, {Topic: "t", Partition: 1, Committed: 13, LagTime: -1},
+		{Topic: "t", Committed: 2, Lag: 10, LagTime: 1.5}, {Topic: "t", Partition: 1, Committed: 13, LagTime: -1, Age: 90},
 	}}}
 	f.snap.Partitions[0].Stable, f.snap.Partitions[1].Stable = 12, 6
 	f.snap.Transactions.Add(&status.Transactions{IDs: map[string]int{"Ongoing": 1},
@@ -101,7 +101,7 @@ func TestMetricsShowTheSnapshot(t *testing.T) {
 		`millrace_topic_log_start_offsets{topic="t"} 5`,
 		`millrace_partition_high_watermark{partition="1",topic="t"} 13`,
 		`millrace_group_total_lag_records{group="g"} 10`,
-		`millrace_group_max_lag_seconds{group="g"} 1.5`,
+		`millrace_group_max_lag_seconds{group="g"} 90`,
 		`millrace_group_members{group="g"} 2`,
 		`millrace_group_lag_records{group="g",partition="0",topic="t"} 10`,
 		`millrace_group_lag_seconds{group="g",partition="0",topic="t"} 1.5`,

@@ -59,11 +59,11 @@ func groups(e *emitter, all []status.Group) family {
 		}
 		return float64(sum)
 	})
-	add(gauge, "max_lag_seconds", "Lag of the partition that is furthest behind in time, as far as it is known.",
+	add(gauge, "max_lag_seconds", "Lag of the partition that is furthest behind in time; estimated beyond memory.",
 		func(g *status.Group) float64 {
 			most := 0.0
 			for i := range g.Offsets {
-				most = max(most, g.Offsets[i].LagTime)
+				most = max(most, g.Offsets[i].LagTime, g.Offsets[i].Age)
 			}
 			return most
 		})

@@ -9,7 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"millrace/test/wire"
 )
 
 // movedGroup is a group that reads topic t while the core that coordinates it changes.
@@ -50,6 +53,16 @@ func (g *movedGroup) member(p *Process) {
 	}
 }
 
+// list asks for all groups again and again: an answer has this one, or says that it is not whole.
+func (g *movedGroup) list(conn *wire.Conn) {
+	for !g.done() {
+		resp, err := conn.Ask(kmsg.NewPtrListGroupsRequest())
+		if r, _ := resp.(*kmsg.ListGroupsResponse); err != nil || r.ErrorCode == 0 && len(r.Groups) == 0 {
+			g.t.Error("the group is not listed:", err)
+		}
+	}
+}
+
 func (g *movedGroup) taken(_ context.Context, _ *kgo.Client, parts map[string][]int32) {
 	if !g.done() {
 		g.lost.Add(int64(len(parts["t"])))
@@ -85,6 +98,8 @@ func TestGroupsMove(t *testing.T) {
 			return err == nil && all["g"].State == "Stable" && len(all["g"].Members) == 2
 		})
 		g.lost.Store(0)
+		lister := wire.Over(m.p.Dial(t), time.Minute)
+		members.Go(func() { g.list(lister) })
 		at, total := m.cores("__consumer_offsets")[0], int64(0)
 		for until := time.Now().Add(3 * time.Second); time.Now().Before(until); {
 			for range 10 {

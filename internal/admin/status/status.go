@@ -239,6 +239,7 @@ type Partition struct {
 	Epoch     int32
 	Replicas  int
 	InSync    int
+	Behind    bool // this replica is not among those: its marks may be old
 	Start     int64
 	Stable    int64
 	High      int64
