@@ -36,6 +36,7 @@ type group struct {
 
 	received, bytes atomic.Int64 // within the measurement
 	total           atomic.Int64 // messages, of all the run
+	own             atomic.Int64 // those with its stamp
 
 	mu        sync.Mutex
 	endToEnd  *hdrhistogram.Histogram
@@ -312,7 +313,9 @@ func (c *consumer) take(f kgo.Fetches, now int64) {
 		r.ReceivedBytes += bytes
 		r.Lag = g.lag() / int64(len(g.consumers))
 	})
-	g.total.Add(count)
+	if g.total.Add(count); f.NumRecords() > 0 {
+		l.lastRead.Store(now)
+	}
 	if l.measuring(now) {
 		g.received.Add(count)
 		g.bytes.Add(bytes)
@@ -379,6 +382,7 @@ func (g *group) message(r *measure.Recorder, place int, rec *kgo.Record, now int
 	if !ok || s.Run != g.l.id || !g.l.w.Produces() {
 		return
 	}
+	g.own.Add(1)
 	r.Record(measure.EndToEnd, s.Due, now)
 	if len(g.l.groups) > 1 && g.l.measuring(s.Due) {
 		g.mu.Lock()
@@ -387,14 +391,36 @@ func (g *group) message(r *measure.Recorder, place int, rec *kgo.Record, now int
 	}
 }
 
-// lag is how many messages are between what was read and the end, as far as both are known.
+// lag is how many messages are between what was read and the end, as the broker has told it to reader or writers.
 func (g *group) lag() (n int64) {
 	for i := range g.next {
-		if at, high := g.next[i].Load(), g.high[i].Load(); at >= 0 && high > at {
-			n += high - at
+		at := g.next[i].Load()
+		if at < 0 {
+			at = g.l.starts[i]
 		}
+		n += max(max(g.high[i].Load(), g.l.written[i].Load())-at, 0)
 	}
 	return n
+}
+
+// tellLag does so also while no poll returns, which is when it grows.
+func (g *group) tellLag(now int64) {
+	each := g.lag() / int64(len(g.consumers))
+	for _, c := range g.consumers {
+		c.rec.Do(func(r *measure.Recorder) {
+			r.Turn(now)
+			r.Lag = each
+		})
+	}
+}
+
+// lacks is how many acknowledged messages it has not got, where no ledger says more: the broker has lost them, or
+// retention was quicker.
+func (g *group) lacks() int64 {
+	if w := g.l.w; g.l.book != nil || !w.Stamp || w.To > 0 {
+		return 0
+	}
+	return g.l.acked.Load() - g.own.Load()
 }
 
 func (g *group) noteCaughtUp(now int64) {
@@ -415,8 +441,8 @@ func (g *group) done() bool {
 	return true
 }
 
-// catchUpTo waits until everything before ends has been read, or for so long nothing more came; it
-// returns how many messages are left.
+// catchUpTo waits until everything before ends has been read, for so long nothing more came, or the load is
+// given up; it returns how many messages are left.
 func (g *group) catchUpTo(ends []int64, patience time.Duration) int64 {
 	last, since := int64(-1), time.Now()
 	for {
@@ -429,10 +455,10 @@ func (g *group) catchUpTo(ends []int64, patience time.Duration) int64 {
 		}
 		if behind != last {
 			last, since = behind, time.Now()
-		} else if time.Since(since) > patience {
+		}
+		if time.Since(since) > patience || !pause(g.l.sending, 5*time.Millisecond) {
 			return behind
 		}
-		time.Sleep(5 * time.Millisecond)
 	}
 }
 

@@ -271,3 +271,64 @@ func TestFrozenAtTheEnd(t *testing.T) {
 		t.Errorf("partial: %q", r.Partial)
 	}
 }
+
+// filled has stamped messages on a stub, and returns a load that only reads them.
+func filled(t *testing.T, m workload.Mode) (*stub.Stub, *workload.Workload) {
+	s := stub.ForTest(t, stub.Options{Keep: 1 << 30})
+	w := onStub(workload.Produce, s)
+	w.Stamp, w.Rate = true, workload.Rate{PerSecond: 2000}
+	run(t, t.Context(), w)
+	w = onStub(m, s)
+	w.Create, w.ReadOnly, w.From = false, m == workload.Verify, workload.FromStart
+	return s, w
+}
+
+func TestVerifyReadsBeyondItsDuration(t *testing.T) {
+	t.Parallel()
+	s, w := filled(t, workload.Verify)
+	s.Refuse(protocol.Fetch, protocol.NotLeaderOrFollower)
+	time.AfterFunc(3*w.Duration, func() { s.Refuse(protocol.Fetch, protocol.None) })
+	if r := run(t, t.Context(), w); r.Partial != "" || r.Verified.Received < 1000 {
+		t.Errorf("partial %q, %+v", r.Partial, r.Verified)
+	}
+}
+
+func TestFetchesThatHangUntilTheEnd(t *testing.T) {
+	t.Parallel()
+	s, w := filled(t, workload.Consume)
+	w.Again, w.Duration = true, lateFetch+3*time.Second
+	r := run(t, t.Context(), w, stub.Step{When: func(result.Interval) bool { return true },
+		Do: func() { s.Hold(w.Duration + time.Second) }})
+	if !strings.Contains(r.Partial, "no answer") {
+		t.Errorf("partial %q", r.Partial)
+	}
+}
+
+func TestLagGrowsWhileNothingIsFetched(t *testing.T) {
+	t.Parallel()
+	s := stub.ForTest(t, stub.Options{Keep: 1 << 30})
+	w := onStub(workload.EndToEnd, s)
+	w.Rate, w.Duration = workload.Rate{PerSecond: 2000}, time.Minute
+	s.Refuse(protocol.Fetch, protocol.NotLeaderOrFollower)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	began := time.Now()
+	run(t, ctx, w, stub.Step{When: func(v result.Interval) bool { return v.Lag > 1000 }, Do: cancel})
+	if time.Since(began) > stallLimit {
+		t.Error("it does not show")
+	}
+}
+
+func TestAcknowledgedMessagesThatNeverCome(t *testing.T) {
+	t.Parallel()
+	var nth atomic.Int64
+	s := stub.ForTest(t, stub.Options{Keep: 1 << 30, Store: func(_ string, _ int32, v batch.View) []batch.View {
+		if nth.Add(1) == 3 {
+			return nil
+		}
+		return []batch.View{v}
+	}})
+	if r := run(t, t.Context(), onStub(workload.EndToEnd, s)); !strings.Contains(r.Partial, "has not got") {
+		t.Errorf("partial %q", r.Partial)
+	}
+}

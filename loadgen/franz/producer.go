@@ -277,6 +277,9 @@ func (p *producer) answered(m *message, err error) {
 	l.acked.Add(1)
 	l.bytes.Add(bytes)
 	l.lastAck.Store(now)
+	if end := &l.written[m.place]; m.Offset >= end.Load() { // one that is overtaken here is soon made good
+		end.Store(m.Offset + 1)
+	}
 	p.rec.Do(func(r *measure.Recorder) {
 		r.Turn(now)
 		r.Acked++

@@ -2,6 +2,7 @@ package franz
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,6 +25,7 @@ const (
 	readLimit   = 30 * time.Second // for readers, while nothing more comes
 	assignLimit = 60 * time.Second // for groups to be formed
 	hurry       = 2 * time.Second  // for all of it when the user wants to go, or the load has failed
+	lateFetch   = 5 * time.Second  // beyond their wait, for fetches when the measurement ends
 	closeLimit  = 5 * time.Second  // for clients to say good-bye
 )
 
@@ -43,13 +45,16 @@ type load struct {
 	inFlight atomic.Int64 // messages handed to the library and not yet acknowledged
 	acked    atomic.Int64 // messages, over everything
 	bytes    atomic.Int64
-	lastAck  atomic.Int64 // when
-	ends     []int64      // by place, of a load that only reads: where the logs ended when it began
+	lastAck  atomic.Int64   // when
+	written  []atomic.Int64 // by place: behind the last message that was acknowledged
+	ends     []int64        // by place, of a load that only reads: where the logs ended when it began
 
 	sending context.Context // of messages: ends when nobody waits for them any more
 	giveUp  context.CancelFunc
 
 	lastAnswer atomic.Int64 // of any request
+	lastFetch  atomic.Int64 // answered
+	lastRead   atomic.Int64 // of a record
 	noAnswer   atomic.Pointer[unreachable]
 	failure    failure
 	begun      chan struct{} // closed when consumers may read
@@ -86,8 +91,9 @@ func Run(ctx context.Context, w *workload.Workload, observers ...result.Observer
 	if err != nil {
 		return nil, err
 	}
-	l := &load{w: w, places: w.Places(), begun: make(chan struct{}),
-		m: measure.New(measure.Options{Warmup: w.Warmup, Duration: w.Duration, Interval: w.Interval,
+	warmup, duration := w.Times()
+	l := &load{w: w, places: w.Places(), begun: make(chan struct{}), written: make([]atomic.Int64, w.Places().Len()),
+		m: measure.New(measure.Options{Warmup: warmup, Duration: duration, Interval: w.Interval,
 			Messages: w.Messages, MaxBytes: w.MaxBytes, Reading: !w.Produces(),
 			Rate: w.Rate.PerSecond, Cost: cost, Observers: observers})}
 	l.id = uint32(l.m.Now()>>10) | 1
@@ -196,7 +202,7 @@ func (l *load) run(ctx context.Context) (*result.Run, error) {
 
 // measuring says that a moment lies within the measurement.
 func (l *load) measuring(at int64) bool {
-	return at >= l.m.Started()+int64(l.w.Warmup) && at < l.m.End()
+	return at >= l.m.Start() && at < l.m.End()
 }
 
 // startGroups starts the consumers and waits until every partition has one in every group.
@@ -220,6 +226,8 @@ func (l *load) startGroups(ctx, reading context.Context, running *sync.WaitGroup
 
 // letRead lets the consumers begin, which have their partitions.
 func (l *load) letRead() {
+	l.lastFetch.Store(l.m.Now())
+	l.lastRead.Store(l.m.Now())
 	for _, g := range l.groups {
 		g.beganWith = l.m.Now()
 		for _, c := range g.consumers {
@@ -272,7 +280,13 @@ func (l *load) watch(ctx context.Context) {
 	for {
 		now := l.m.Now()
 		if l.m.Over(now) || ctx.Err() != nil {
+			if !l.w.Produces() && l.unfetched(now) > lateFetch { // else the drain sees to readers
+				l.stop(errors.New("loadgen: fetches had no answer at the end of the measurement"))
+			}
 			return
+		}
+		for _, g := range l.groups {
+			g.tellLag(now)
 		}
 		if err := l.stalled(now); err != nil {
 			l.stop(err)
@@ -293,13 +307,26 @@ func (l *load) stalled(now int64) error {
 		return fmt.Errorf("loadgen: no answer for %v, and %s cannot be reached: %w",
 			quiet.Round(time.Second), u.host, u.err)
 	}
-	if len(l.groups) > 0 && quiet > stallLimit {
+	if len(l.groups) > 0 && (quiet > stallLimit || l.unfetched(now) > stallLimit) {
 		return fmt.Errorf("loadgen: no answer for %v", stallLimit)
+	}
+	if l.w.OnlyVerifies() && now-l.lastRead.Load() > int64(stallLimit) {
+		return fmt.Errorf("loadgen: not all is read, and nothing more has come for %v", stallLimit)
 	}
 	if busy && now-l.lastAck.Load() > int64(stallLimit) {
 		return fmt.Errorf("loadgen: nothing has been acknowledged for %v", stallLimit)
 	}
 	return nil
+}
+
+// unfetched is for how long beyond their wait no fetch of a group was answered. Heartbeats may be all the while.
+func (l *load) unfetched(now int64) time.Duration {
+	select {
+	case <-l.begun:
+		return time.Duration(now-l.lastFetch.Load()) - l.w.FetchWait
+	default:
+		return 0
+	}
 }
 
 // readToEnd says that a load that only reads has come to where it shall end.
@@ -349,13 +376,14 @@ func (l *load) readRest(ctx context.Context, cut bool) {
 	}
 	for _, g := range l.groups {
 		behind := g.catchUpTo(ends, patience)
-		if behind == 0 {
-			continue
-		}
-		l.unread = true
-		if !cut {
-			l.stop(fmt.Errorf("loadgen: group %s is %d messages behind the end, and reads no more",
-				g.name, behind))
+		l.unread = l.unread || behind > 0
+		switch lacks := g.lacks(); {
+		case cut:
+		case behind > 0:
+			l.stop(fmt.Errorf("loadgen: group %s is %d messages behind the end, and reads no more", g.name, behind))
+		case lacks > 0:
+			l.stop(fmt.Errorf("loadgen: group %s is at the end, and has not got %d acknowledged messages",
+				g.name, lacks))
 		}
 	}
 }

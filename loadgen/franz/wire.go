@@ -17,14 +17,17 @@ type wire struct {
 	unsized  atomic.Int64 // acknowledged messages whose bytes are not counted yet
 }
 
-const produceKey, fetchKey = 0, 1
+const produceKey, fetchKey, shareFetchKey = 0, 1, 78
 
 // OnBrokerE2E implements kgo.HookBrokerE2E.
 func (c *wire) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, e kgo.BrokerE2E) {
 	if e.Err() != nil {
 		return
 	}
-	c.l.lastAnswer.Store(c.l.m.Now())
+	now := c.l.m.Now()
+	if c.l.lastAnswer.Store(now); key == fetchKey || key == shareFetchKey {
+		c.l.lastFetch.Store(now)
+	}
 	if key == produceKey || key == fetchKey {
 		c.requests.Add(1)
 	}

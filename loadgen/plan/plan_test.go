@@ -291,6 +291,8 @@ func TestVerdicts(t *testing.T) {
 		}
 		if s := w.judge(c, 0, 1000, r); s.Verdict != x.want {
 			t.Errorf("%s: %s (%s), want %s", x.name, s.Verdict, s.Why, x.want)
+		} else if kept, _ := s.kept(p99(t, "p99=1s")); kept && (x.name == "errors" || x.name == "readers fall behind") {
+			t.Errorf("%s: a milder objective is kept", x.name)
 		}
 	}
 }

@@ -28,6 +28,7 @@ type Step struct {
 	Reached float64 `json:"reached"` // acknowledged per second
 	Verdict Verdict `json:"verdict"`
 	Why     string  `json:"why,omitempty"`
+	Failed  bool    `json:"failed,omitempty"` // it misses every objective, whatever its latencies
 
 	Response []result.Quantile `json:"response_us,omitempty"`
 	EndToEnd []result.Quantile `json:"end_to_end_us,omitempty"`
@@ -70,6 +71,7 @@ func (w *Sweep) judge(c Config, rung int, rate float64, r *result.Run) Step {
 		s.BrokerCPU, s.Written = r.Broker.CPUSeconds, r.Broker.DiskWritten
 	}
 	s.Verdict, s.Why = w.verdict(c, rate, r)
+	s.Failed = s.Verdict == Missed && s.Why != tooLow && missed(rate, r, nil) != ""
 	return s
 }
 
@@ -165,7 +167,7 @@ func (s Step) kept(o Objectives) (kept, known bool) {
 	if s.Max || s.Verdict == Void || s.Verdict == Disturbed {
 		return false, false
 	}
-	if s.Rate > 0 && s.Reached < leastReached*s.Rate {
+	if s.Failed || s.Rate > 0 && s.Reached < leastReached*s.Rate {
 		return false, true
 	}
 	for _, x := range o {

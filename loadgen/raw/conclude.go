@@ -15,6 +15,7 @@ import (
 func (r *run) conclude() (*result.Run, error) {
 	cut := r.m.Stopped()
 	r.unanswered()
+	r.unfetched()
 	r.unread()
 	if r.w.Mode == workload.Connections {
 		r.standing()
@@ -73,6 +74,23 @@ func (r *run) unanswered() {
 		r.m.Stop(fmt.Sprintf("%d requests had no answer %v after the end of the measurement, and %d "+
 			"that were due could not even be sent: they count with the time until then", n, r.patience,
 			stayed))
+	}
+}
+
+// unfetched does so for a load that only reads, whose end waits for no fetch.
+func (r *run) unfetched() {
+	if r.w.Produces() {
+		return
+	}
+	now := r.m.Now()
+	for _, t := range r.threads {
+		for _, m := range t.members {
+			if f, ok := m.(*reader); ok && f.waiting && now-f.asked > int64(r.w.FetchWait+lateFetch) {
+				t.rec.Record(measure.Service, f.asked, now)
+				t.rec.Fail(0, "no answer", "to a fetch that was sent to "+f.addr)
+				r.m.Stop("fetches had no answer at the end of the measurement: they count with the time until then")
+			}
+		}
 	}
 }
 

@@ -249,6 +249,18 @@ func TestBrokerHangs(t *testing.T) {
 	}
 }
 
+func TestFetchesThatHangUntilTheEnd(t *testing.T) {
+	t.Parallel()
+	s := startStub(t, stub.Options{Keep: 1 << 20})
+	w := load(workload.Consume, s)
+	w.From, w.FetchWait, w.Duration = workload.FromEnd, 50*time.Millisecond, lateFetch+3*time.Second
+	r := mustRun(t, w, stub.Step{When: func(v result.Interval) bool { return v.Requests > 0 },
+		Do: func() { s.Hold(w.Duration + 2*time.Second) }})
+	if most := r.Latencies[result.Service].Max; !strings.Contains(r.Partial, "no answer") || most < 5e6 {
+		t.Errorf("partial %q, the longest fetch %.0f µs", r.Partial, most)
+	}
+}
+
 func TestNobodyThere(t *testing.T) {
 	s := startStub(t, stub.Options{})
 	w := load(workload.Produce, s)

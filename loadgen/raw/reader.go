@@ -166,7 +166,9 @@ func (r *reader) partition(now int64, f fetched) error {
 		return fmt.Errorf("raw: records of %s: %w", run.places.Name(p.place), err)
 	}
 	if p.offset > before {
-		r.turn = p.index + 1
+		if r.turn = p.index + 1; run.w.OnlyVerifies() {
+			run.lastRead.Store(now)
+		}
 	}
 	if len(f.records) > 0 && p.offset == before && len(f.records) >= run.w.FetchBytes {
 		return fmt.Errorf("raw: %d bytes of %s at offset %d hold no whole batch", len(f.records),

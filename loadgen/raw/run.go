@@ -53,6 +53,7 @@ type run struct {
 	reading  atomic.Int64 // consumers that have not read all
 	resting  atomic.Int64 // idle and slow connections that stand
 	lastGood atomic.Int64 // when a request last succeeded
+	lastRead atomic.Int64 // when a load that only verifies last got further
 	firstBad atomic.Int64 // when the first failed after that
 	patience time.Duration
 
@@ -66,8 +67,8 @@ const (
 	verifyPatience = time.Minute
 	// stoppedPatience is how long they are when the run was stopped.
 	stoppedPatience = time.Second
-	// readOnlyTime bounds a check of what is on a topic: it ends when all has been read.
-	readOnlyTime = 240 * time.Hour
+	// lateFetch is how long beyond its wait a fetch may be under way when the measurement ends.
+	lateFetch = 5 * time.Second
 )
 
 // codecs by the names that workloads use.
@@ -136,14 +137,11 @@ func (r *run) prepare(ctx context.Context, observers []result.Observer) error {
 	if err != nil {
 		return err
 	}
-	o := measure.Options{Warmup: w.Warmup, Duration: w.Duration, Interval: w.Interval,
-		Messages: w.Messages, MaxBytes: w.MaxBytes, Reading: !w.Produces(), Cost: cost,
-		Observers: observers}
+	o := measure.Options{Interval: w.Interval, Messages: w.Messages, MaxBytes: w.MaxBytes, Reading: !w.Produces(),
+		Cost: cost, Observers: observers}
+	o.Warmup, o.Duration = w.Times()
 	if w.Produces() {
 		o.Rate = w.Rate.PerSecond
-	}
-	if w.Mode == workload.Verify && w.ReadOnly {
-		o.Warmup, o.Duration = 0, readOnlyTime
 	}
 	r.m = measure.New(o)
 	if err := r.people(); err != nil {

@@ -45,8 +45,12 @@ func (r *run) hung() {
 	for _, t := range r.threads {
 		oldest = min(oldest, t.oldest.Load())
 	}
-	if now := r.m.Now(); oldest != never && now-oldest > int64(r.hungAfter) && !r.m.Over(now) {
+	switch now := r.m.Now(); {
+	case r.m.Over(now):
+	case oldest != never && now-oldest > int64(r.hungAfter):
 		r.m.Stop(fmt.Sprintf("a request has had no answer for %v", r.hungAfter))
+	case r.w.OnlyVerifies() && now-max(r.lastRead.Load(), r.m.Started()) > int64(r.hungAfter):
+		r.m.Stop(fmt.Sprintf("not all is read, and nothing more has come for %v", r.hungAfter))
 	}
 }
 

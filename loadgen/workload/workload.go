@@ -183,7 +183,7 @@ func New(m Mode) Workload {
 
 // Produces says whether the load writes.
 func (w *Workload) Produces() bool {
-	return w.Mode != Consume && !(w.Mode == Verify && w.ReadOnly)
+	return w.Mode != Consume && !w.OnlyVerifies()
 }
 
 // Consumes says whether the load reads.
@@ -200,6 +200,17 @@ func (w *Workload) Consumes() bool {
 // ReadsToEnd says that the load is over when all has been read that was there when it began.
 func (w *Workload) ReadsToEnd() bool {
 	return !w.Produces() && !w.Again && (w.From != FromEnd || w.To > 0)
+}
+
+// OnlyVerifies says that the load checks what is on its topics, and writes nothing.
+func (w *Workload) OnlyVerifies() bool { return w.Mode == Verify && w.ReadOnly }
+
+// Times are those of warm-up and measurement. A check of a part would say nothing, so that has no end but the topics'.
+func (w *Workload) Times() (warmup, duration time.Duration) {
+	if w.OnlyVerifies() {
+		return 0, 240 * time.Hour
+	}
+	return w.Warmup, w.Duration
 }
 
 // OpenLoop says that messages are due by a schedule, not when answers come.
