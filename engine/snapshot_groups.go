@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"millrace/engine/share/state"
 	"millrace/internal/admin/status"
@@ -13,22 +12,9 @@ import (
 
 // ExplainGroup says what a group waits for, nil if there is none.
 func (b *Broker) ExplainGroup(name string) (*status.GroupState, error) {
-	var loads atomic.Bool
-	answers, err := ask(b, func(c *Core) *status.GroupState {
-		if _, code := c.groups.rules.Members("", name); code == protocol.CoordinatorLoadInProgress {
-			loads.Store(true)
-		}
-		return c.groups.rules.Explain(c.now, name)
-	}, func(**status.GroupState) {})
-	if err != nil {
+	s, err := b.groupState(name)
+	if s == nil {
 		return nil, err
-	}
-	i := slices.IndexFunc(answers, func(s *status.GroupState) bool { return s != nil })
-	if i < 0 && loads.Load() {
-		return nil, errors.New("its coordinator is loading")
-	}
-	if i < 0 {
-		return nil, nil
 	}
 	snap, err := b.Snapshot()
 	if err != nil {
@@ -36,18 +22,38 @@ func (b *Broker) ExplainGroup(name string) (*status.GroupState, error) {
 	}
 	for _, g := range snap.Groups {
 		if g.Name == name {
-			answers[i].Offsets = g.Offsets
+			s.Offsets = g.Offsets
 		}
 	}
-	worst := answers[i].Furthest()
+	worst := s.Furthest()
 	if worst == nil || worst.Lag <= 0 {
-		return answers[i], nil
+		return s, nil
 	}
 	readers, err := ask(b, func(c *Core) []status.GroupMember {
 		return c.groups.rules.Readers(name, worst.Topic, worst.Partition)
 	}, func(*[]status.GroupMember) {})
-	answers[i].Behind = slices.Concat(readers...)
-	return answers[i], err
+	s.Behind = slices.Concat(readers...)
+	return s, err
+}
+
+// groupState is that without offsets.
+func (b *Broker) groupState(name string) (*status.GroupState, error) {
+	type answer struct {
+		state *status.GroupState
+		code  protocol.Code
+	}
+	answers, err := ask(b, func(c *Core) (a answer) {
+		a.state, a.code = c.groups.rules.Explain(c.now, name)
+		return a
+	}, func(*answer) {})
+	for _, a := range answers {
+		if a.code == protocol.CoordinatorLoadInProgress {
+			return nil, errors.New("its coordinator is loading")
+		} else if a.state != nil {
+			return a.state, nil
+		}
+	}
+	return nil, err
 }
 
 func (c *Core) groupFigures() []status.Group {

@@ -13,11 +13,11 @@ import (
 	"millrace/protocol"
 )
 
-// Explain says what a group waits for: nil if there is none, or if it is not loaded.
-func (c *Coordinator) Explain(now clock.Now, name string) *status.GroupState {
-	_, g, _ := c.find(name)
+// Explain says what a group waits for: nil if there is none here, and then the code may say why.
+func (c *Coordinator) Explain(now clock.Now, name string) (*status.GroupState, protocol.Code) {
+	_, g, code := c.find(name)
 	if g == nil {
-		return nil
+		return nil, code
 	}
 	s := &status.GroupState{
 		Type: classicType, State: g.state.String(), Members: len(g.members), Rebalances: g.rebalances,
@@ -50,7 +50,7 @@ func (c *Coordinator) Explain(now clock.Now, name string) *status.GroupState {
 		s.Commit.Ago = seconds(now.Wall - s.Commit.At)
 	}
 	s.Pending = len(g.offsets.pending)
-	return s
+	return s, protocol.None
 }
 
 func seconds(millis int64) float64 { return float64(max(millis, 0)) / 1000 }

@@ -11,7 +11,7 @@ func TestExplain(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		got := "nobody"
-		if x := s.c.Explain(s.now, "g"); x != nil {
+		if x, _ := s.c.Explain(s.now, "g"); x != nil {
 			got = x.State
 			for _, m := range x.Late {
 				got += fmt.Sprintf(", %s owes %q for %.0f s", s.alias(m.ID), m.Owes, m.Silent)
