@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -245,11 +246,11 @@ func (a *App) describeQuorum(ctx context.Context) (*kmsg.DescribeQuorumResponse,
 }
 
 // quorumLost says that no controller answers. Metadata cannot tell: it always names one, and without a controller
-// nobody is fenced. False, too, for who may not ask.
+// nobody is fenced. False, too, for who may not ask, and of a Kafka with ZooKeeper.
 func (a *App) quorumLost(ctx context.Context) bool {
 	resp, err := a.describeQuorum(ctx)
 	if err != nil {
-		return ctx.Err() != nil // else it may be a Kafka without one
+		return !strings.Contains(err.Error(), "broker is too old") // franz-go has no such error to compare with
 	}
 	return resp.ErrorCode != 0 && resp.ErrorCode != kerr.ClusterAuthorizationFailed.Code
 }
