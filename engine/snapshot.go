@@ -19,8 +19,8 @@ import (
 // snapshotWait is how long the admin server waits for the cores.
 const snapshotWait = time.Second
 
-// Ready is nil once clients are served, but for the time that storage waits, for room as a rule, and that
-// replicas are missing.
+// Ready is nil once clients are served, but for the time that storage waits, for room as a rule, that a core
+// does not answer, and that replicas are missing.
 func (b *Broker) Ready() error {
 	select {
 	case <-b.ready:
@@ -30,10 +30,20 @@ func (b *Broker) Ready() error {
 	if _, waits := b.shards[0].Condition(); waits != nil {
 		return waits
 	}
-	if b.others != nil {
-		return b.whole()
+	if err := b.coresAnswer(); err != nil || b.others == nil {
+		return err
 	}
-	return nil
+	return b.whole()
+}
+
+// coresAnswer has more patience than figures get: a host may stall for a second.
+func (b *Broker) coresAnswer() (err error) {
+	for range 3 {
+		if _, err = ask(b, func(*Core) bool { return true }, func(*bool) {}); err == nil {
+			break
+		}
+	}
+	return err
 }
 
 // Aside names the partitions that storage has set aside: they answer with KAFKA_STORAGE_ERROR,
@@ -138,12 +148,11 @@ func ask[T any](b *Broker, question func(c *Core) T, complete func(*T)) ([]T, er
 
 func (b *Broker) figures() status.Broker {
 	img := b.quorum.Image()
-	free, _ := b.cfg.FS.Free(b.cfg.DataDir)
 	st := status.Broker{
 		Version: b.cfg.Version, ClusterID: img.ClusterID(), NodeID: b.cfg.NodeID, Started: b.started,
 		IO: b.io, Durability: b.cfg.Durability.String(), DataDir: b.cfg.DataDir, Cluster: b.clusterFigures(),
 		Brokers: len(img.Brokers()), Topics: img.TopicCount(), ImageIndex: int64(img.Index()),
-		DiskFree: free, HelperFileOps: vfs.Transfers(),
+		HelperFileOps: vfs.Transfers(),
 	}
 	st.OfflineLogs, st.Controller = len(b.Aside()), st.Cluster.Leader == b.cfg.NodeID
 	for _, l := range b.bound {

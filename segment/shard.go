@@ -113,7 +113,7 @@ type Stats struct {
 	Segments    int
 	OpenFiles   int
 	Aside       int  // logs that are set aside
-	Waits       bool // for room, as a rule
+	Waits       bool // for room, as a rule; or for a disk that hangs
 	Cleaner     CleanerStats
 	Producers   producer.Stats
 }
@@ -528,7 +528,7 @@ func (s *Shard) Stats() Stats {
 	st.Stats = s.j.Stats()
 	st.JournalTotal, st.JournalUsed = s.j.Size()
 	st.CacheBytes, st.TailCopied = s.mem.bytes, s.mem.copied
-	st.OpenFiles, st.Waits = s.files.open, s.waits.since != 0
+	st.OpenFiles, st.Waits = s.files.open, s.waits.since != 0 || s.hanging.told
 	st.Cleaner, st.readStats, st.Producers = s.clean.stats, s.rd.stats, s.producers.Stats()
 	for _, l := range s.list {
 		if l != nil {

@@ -17,7 +17,6 @@ import (
 	"millrace/internal/cli"
 	"millrace/internal/console"
 	"millrace/internal/console/decode"
-	"millrace/internal/vfs"
 	"millrace/raftmeta/hraft"
 )
 
@@ -104,7 +103,7 @@ func (r *runner) adminOptions(src *source) admin.Options {
 		Addr: r.admin, Source: src, Mover: src, Groups: src, Pprof: r.flags.pprof, MaxSeries: r.series,
 		Log: r.log, Level: r.engine.LogLevel, Gate: &w.gate, Reload: r.engine.ReloadTLS,
 		DiskFree: func() int64 {
-			free, _ := vfs.OS().Free(r.engine.DataDir)
+			free, _ := src.disk()
 			return free
 		},
 	}

@@ -53,7 +53,7 @@ func (r *runner) run(signals <-chan os.Signal) error {
 	defer end()
 	go freeGarbage(running, garbageEvery)
 	r.tls.watch(running, r.log, &r.web.gate)
-	src := &source{tls: r.tls}
+	src := &source{tls: r.tls, dirs: append([]string{r.engine.DataDir}, r.engine.AlsoDirs...)}
 	web, err := r.startAdmin(src)
 	if err != nil {
 		return err

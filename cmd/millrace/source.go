@@ -17,6 +17,7 @@ type source struct {
 	broker   atomic.Pointer[engine.Broker]
 	stopping atomic.Bool
 	tls      certificates
+	dirs     []string // of data
 }
 
 var (
@@ -69,11 +70,22 @@ func (s *source) Snapshot() (*status.Snapshot, error) {
 		return nil, err
 	}
 	snap.TLS = s.tls.figures()
-	var fs unix.Statfs_t
-	if unix.Statfs(snap.Broker.DataDir, &fs) == nil {
-		snap.Broker.DiskTotal = int64(fs.Blocks) * fs.Bsize
-	}
+	snap.Broker.DiskFree, snap.Broker.DiskTotal = s.disk()
 	return snap, nil
+}
+
+// disk is in bytes the file system of the data directory that has least left: with one that is full, storage waits.
+func (s *source) disk() (free, total int64) {
+	for _, dir := range s.dirs {
+		var fs unix.Statfs_t
+		if unix.Statfs(dir, &fs) != nil {
+			continue
+		}
+		if left := int64(fs.Bavail) * fs.Bsize; total == 0 || left < free {
+			free, total = left, int64(fs.Blocks)*fs.Bsize
+		}
+	}
+	return free, total
 }
 
 // Cores implements status.Source.

@@ -19,6 +19,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is not ready: /readyz says why."
+      - alert: MillraceNoFigures
+        expr: millrace_scrape_failed{job="millrace"} == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "A core of {{ $labels.instance }} is stuck, or its start does not end: its other alerts are silent."
       - alert: MillraceNoController
         expr: (sum(kafka_controller_kafkacontroller_activecontrollercount{job="millrace"}) or vector(0)) == 0
         for: 1m
@@ -67,7 +73,11 @@ groups:
         annotations:
           summary: "A follower of {{ $labels.instance }} stays behind."
       - alert: MillraceUncleanElection
-        expr: increase(kafka_controller_controllerstats_uncleanleaderelections_total{job="millrace"}[15m]) > 0
+        # A broker that is back may be elected before its first scrape.
+        expr: >-
+          increase(kafka_controller_controllerstats_uncleanleaderelections_total{job="millrace"}[15m]) > 0
+          or (kafka_controller_controllerstats_uncleanleaderelections_total{job="millrace"} > 0
+            unless kafka_controller_controllerstats_uncleanleaderelections_total{job="millrace"} offset 15m)
         labels: {severity: critical}
         annotations:
           summary: "A replica that was not in sync became leader: records may be lost."
@@ -88,7 +98,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} waits for room on its disk."
+          summary: "{{ $labels.instance }} waits for room on a disk, or for one that hangs."
       - alert: MillraceJournalBacklog
         expr: millrace_journal_backlog_bytes{job="millrace"} / millrace_journal_limit_bytes{job="millrace"} > 0.8
         for: 10m

@@ -21,7 +21,8 @@ func alarms(v *status.Overview, c *Census, cores []status.Core) (all []status.Al
 		}
 	}
 	when(slices.ContainsFunc(cores, func(k status.Core) bool { return k.Waits }),
-		"Storage waits for room; producers are refused once the journal is full.", makeRoom)
+		"Storage waits for room, or for a disk that hangs; producers are stopped once the journal is full.",
+		"/readyz says which. "+makeRoom)
 	when(b.Cluster.Leader < 0, "The metadata quorum has no leader: nothing can be changed or fail over.",
 		"Start a majority of the voters.")
 	when(v.Offline > 0, fmt.Sprintf("Partitions without a leader: %d.", v.Offline),
@@ -54,8 +55,9 @@ func alarms(v *status.Overview, c *Census, cores []status.Core) (all []status.Al
 				kind, t.Listener, t.Expires[kind].Format(time.DateOnly)), "Replace its file: that takes no restart.")
 		}
 	}
-	for _, g := range v.Groups[:min(len(v.Groups), 3)] {
-		when(g.Members > 0 && g.LagSeconds > 300, fmt.Sprintf("Group %.80q is %.0f minutes behind.", g.Name,
+	live := slices.DeleteFunc(slices.Clone(c.Groups), func(g status.GroupLag) bool { return g.Members == 0 })
+	for _, g := range live[:min(len(live), 3)] { // abandoned ones are furthest behind
+		when(g.LagSeconds > 300, fmt.Sprintf("Group %.80q is %.0f minutes behind.", g.Name,
 			g.LagSeconds/60), "millrace group explain says why.")
 	}
 	for _, r := range v.Refusals {

@@ -48,11 +48,16 @@ func groups(e *emitter, all []status.Group) family {
 	f := family{name: "groups", items: len(list)}
 	add := func(typ prometheus.ValueType, name, help string, value func(g *status.Group) float64) {
 		f.series = append(f.series, func(i int) {
-			e.emit(typ, "millrace_group_"+name, help, value(&list[i]), lab("group", list[i].Name))
+			if v := value(&list[i]); v >= 0 { // else it is not known
+				e.emit(typ, "millrace_group_"+name, help, v, lab("group", list[i].Name))
+			}
 		})
 	}
 	gauge, counter := prometheus.GaugeValue, prometheus.CounterValue
 	add(gauge, "total_lag_records", "Lag of all partitions together.", func(g *status.Group) float64 {
+		if !lagIsKnown(g) {
+			return -1
+		}
 		sum := int64(0)
 		for i := range g.Offsets {
 			sum += max(0, g.Offsets[i].Lag)
@@ -61,6 +66,9 @@ func groups(e *emitter, all []status.Group) family {
 	})
 	add(gauge, "max_lag_seconds", "Lag of the partition that is furthest behind in time; estimated beyond memory.",
 		func(g *status.Group) float64 {
+			if !lagIsKnown(g) {
+				return -1
+			}
 			most := 0.0
 			for i := range g.Offsets {
 				most = max(most, g.Offsets[i].LagTime, g.Offsets[i].Age)
@@ -76,6 +84,11 @@ func groups(e *emitter, all []status.Group) family {
 	})
 	f.nobody = long * len(f.series)
 	return f
+}
+
+// lagIsKnown says so of one of its partitions at least, if it has any.
+func lagIsKnown(g *status.Group) bool {
+	return len(g.Offsets) == 0 || slices.ContainsFunc(g.Offsets, func(o status.GroupOffset) bool { return o.Lag >= 0 })
 }
 
 // lags are the commits of groups, by partition.

@@ -147,10 +147,10 @@ func (e *emitter) broker(b *status.Broker) {
 	e.gauge("millrace_image_index", "Raft index of the metadata image in use.", float64(b.ImageIndex))
 	e.gauge("millrace_partitions_set_aside", "Partitions not served because of their files.",
 		float64(b.OfflineLogs))
-	e.gauge("millrace_disk_free_bytes", "Space left in the data directory.", float64(b.DiskFree))
+	e.gauge("millrace_disk_free_bytes", "Space left in the data directory that has least.", float64(b.DiskFree))
 	e.counter("millrace_helper_file_operations_total", "Reads, writes and syncs of files by helper threads.",
 		float64(b.HelperFileOps))
-	e.gauge("millrace_disk_total_bytes", "Size of the data directory's filesystem.", float64(b.DiskTotal))
+	e.gauge("millrace_disk_total_bytes", "Size of that directory's filesystem.", float64(b.DiskTotal))
 }
 
 const (
@@ -226,7 +226,7 @@ func (e *emitter) core(c *status.Core, id string) {
 	if c.Waits {
 		waits = 1
 	}
-	now("storage_waiting", "1 while storage waits for room, and refuses records once the journal is full.", waits)
+	now("storage_waiting", "1 while storage waits for room, or for a disk that hangs.", waits)
 	now("journal_backlog_bytes", "Journal bytes not yet covered by a checkpoint.", c.JournalBacklog)
 	now("journal_limit_bytes", "Most bytes the journal may hold.", c.JournalLimit)
 	e.memory(c, id)

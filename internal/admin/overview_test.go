@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"millrace/internal/admin/status"
 )
 
 func TestOverviewHasRatesAndAForecast(t *testing.T) {
@@ -25,5 +27,21 @@ func TestOverviewHasRatesAndAForecast(t *testing.T) {
 	}
 	if _, body := get(t, http.HandlerFunc(o.serve), "/"); !strings.Contains(body, "full in 1.0 hours") {
 		t.Error(body)
+	}
+}
+
+func TestAbandonedGroupsHideNoAlarm(t *testing.T) {
+	f := sample()
+	f.snap.Groups = nil
+	for i, name := range []string{"live", "a", "b", "c"} {
+		f.snap.Groups = append(f.snap.Groups, status.Group{Name: name, Members: max(1-i, 0),
+			Offsets: []status.GroupOffset{{Topic: "t", Lag: 1, Age: float64(600 * (i + 1))}}})
+	}
+	f.snap.Groups = append(f.snap.Groups, status.Group{Name: "far", Offsets: []status.GroupOffset{{Topic: "t", Lag: -1}}})
+	if _, body := get(t, http.HandlerFunc(newObserver(Options{Source: f}).serve), "/"); !strings.Contains(body, "10 minutes behind") {
+		t.Error(body)
+	}
+	if _, body := get(t, Handler(Options{Source: f}), "/metrics"); strings.Contains(body, `lag_records{group="far"}`) {
+		t.Error("a lag that is not known has a figure")
 	}
 }

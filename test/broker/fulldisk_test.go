@@ -86,3 +86,10 @@ func TestStartOnFullDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestFullestDiskIsMeasured(t *testing.T) {
+	p := Start(t, t.TempDir()+","+filepath.Join(smallDisk(t, "8m"), "data"), "--cores", "1")
+	if _, body := p.probe(t, "/metrics"); !strings.Contains(body, "millrace_disk_total_bytes 8.388608e+06") {
+		t.Error("the second directory is not what the metrics have")
+	}
+}
