@@ -276,7 +276,7 @@ func (s *faults) of(f kgo.Fetches, now int64) (err error) {
 func (c *consumer) take(f kgo.Fetches, now int64) {
 	g, l := c.g, c.g.l
 	each := c.wire.each()
-	var count, bytes, payload int64
+	var count, own, bytes, payload int64
 	var over []int // places that are to be read again
 	c.rec.Do(func(r *measure.Recorder) {
 		r.Turn(now)
@@ -296,7 +296,9 @@ func (c *consumer) take(f kgo.Fetches, now int64) {
 				}
 				count++
 				payload += int64(len(rec.Key) + len(rec.Value))
-				g.message(r, place, rec, now)
+				if g.message(r, place, rec, now) {
+					own++
+				}
 			}
 			if l.w.Again && g.next[place].Load() >= g.until(place) {
 				over = append(over, place)
@@ -311,7 +313,7 @@ func (c *consumer) take(f kgo.Fetches, now int64) {
 		}
 		r.Received += count
 		r.ReceivedBytes += bytes
-		r.Lag = g.lag() / int64(len(g.consumers))
+		g.own.Add(own)
 	})
 	if g.total.Add(count); f.NumRecords() > 0 {
 		l.lastRead.Store(now)
@@ -370,8 +372,9 @@ func requestsOf(l *load, w *wire) int64 {
 	return n
 }
 
-// message notes one: its place in the ledger, and how long it took from its intended send.
-func (g *group) message(r *measure.Recorder, place int, rec *kgo.Record, now int64) {
+// message notes one: its place in the ledger, and how long it took from its intended send. False: this run has not
+// written it.
+func (g *group) message(r *measure.Recorder, place int, rec *kgo.Record, now int64) bool {
 	var s workload.Stamp
 	ok := false
 	if g.reading != nil {
@@ -380,15 +383,15 @@ func (g *group) message(r *measure.Recorder, place int, rec *kgo.Record, now int
 		s, ok = workload.Stamped(rec.Value)
 	}
 	if !ok || s.Run != g.l.id || !g.l.w.Produces() {
-		return
+		return false
 	}
-	g.own.Add(1)
 	r.Record(measure.EndToEnd, s.Due, now)
 	if len(g.l.groups) > 1 && g.l.measuring(s.Due) {
 		g.mu.Lock()
 		_ = g.endToEnd.RecordValue(min(max(now-s.Due, result.Lowest), result.Highest))
 		g.mu.Unlock()
 	}
+	return true
 }
 
 // lag is how many messages are between what was read and the end, as the broker has told it to reader or writers.
@@ -403,7 +406,7 @@ func (g *group) lag() (n int64) {
 	return n
 }
 
-// tellLag does so also while no poll returns, which is when it grows.
+// tellLag gives that to the recorders. It is not left to polls: it grows while none returns.
 func (g *group) tellLag(now int64) {
 	each := g.lag() / int64(len(g.consumers))
 	for _, c := range g.consumers {
@@ -415,10 +418,13 @@ func (g *group) tellLag(now int64) {
 }
 
 // lacks is how many acknowledged messages it has not got, where no ledger says more: the broker has lost them, or
-// retention was quicker.
+// retention was quicker. Those with keys may be compacted.
 func (g *group) lacks() int64 {
-	if w := g.l.w; g.l.book != nil || !w.Stamp || w.To > 0 {
+	if w := g.l.w; g.l.book != nil || !w.Stamp || w.To > 0 || w.Keys.Kind != workload.KeysNone {
 		return 0
+	}
+	for _, c := range g.consumers {
+		c.rec.Do(func(*measure.Recorder) {}) // a poll that has moved next has then counted, too
 	}
 	return g.l.acked.Load() - g.own.Load()
 }

@@ -55,6 +55,7 @@ type load struct {
 	lastAnswer atomic.Int64 // of any request
 	lastFetch  atomic.Int64 // answered
 	lastRead   atomic.Int64 // of a record
+	throttled  atomic.Int64 // until then, by a broker
 	noAnswer   atomic.Pointer[unreachable]
 	failure    failure
 	begun      chan struct{} // closed when consumers may read
@@ -310,7 +311,7 @@ func (l *load) stalled(now int64) error {
 	if len(l.groups) > 0 && (quiet > stallLimit || l.unfetched(now) > stallLimit) {
 		return fmt.Errorf("loadgen: no answer for %v", stallLimit)
 	}
-	if l.w.OnlyVerifies() && now-l.lastRead.Load() > int64(stallLimit) {
+	if l.w.OnlyVerifies() && now-max(l.lastRead.Load(), l.throttled.Load()) > int64(stallLimit+l.w.FetchWait) {
 		return fmt.Errorf("loadgen: not all is read, and nothing more has come for %v", stallLimit)
 	}
 	if busy && now-l.lastAck.Load() > int64(stallLimit) {
@@ -323,7 +324,7 @@ func (l *load) stalled(now int64) error {
 func (l *load) unfetched(now int64) time.Duration {
 	select {
 	case <-l.begun:
-		return time.Duration(now-l.lastFetch.Load()) - l.w.FetchWait
+		return time.Duration(now-max(l.lastFetch.Load(), l.throttled.Load())) - l.w.FetchWait
 	default:
 		return 0
 	}

@@ -33,6 +33,11 @@ func (c *wire) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, e kgo.BrokerE2E) {
 	}
 }
 
+// OnBrokerThrottle implements kgo.HookBrokerThrottle.
+func (c *wire) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duration, _ bool) {
+	c.l.throttled.Store(max(c.l.throttled.Load(), c.l.m.Now()+int64(d)))
+}
+
 // OnBrokerConnect implements kgo.HookBrokerConnect.
 func (c *wire) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
 	if err != nil {

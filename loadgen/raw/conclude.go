@@ -85,7 +85,8 @@ func (r *run) unfetched() {
 	now := r.m.Now()
 	for _, t := range r.threads {
 		for _, m := range t.members {
-			if f, ok := m.(*reader); ok && f.waiting && now-f.asked > int64(r.w.FetchWait+lateFetch) {
+			f, ok := m.(*reader)
+			if ok && f.waiting && now-max(f.asked, f.muted) > int64(r.w.FetchWait+lateFetch) {
 				t.rec.Record(measure.Service, f.asked, now)
 				t.rec.Fail(0, "no answer", "to a fetch that was sent to "+f.addr)
 				r.m.Stop("fetches had no answer at the end of the measurement: they count with the time until then")

@@ -61,6 +61,7 @@ type reader struct {
 	waiting bool
 	failed  bool // something of the answer that is read now
 	asked   int64
+	muted   int64 // until then the broker has said that it reads nothing (KIP-219)
 	pause   int64
 	plain   []byte // records without compression
 }
@@ -121,6 +122,7 @@ func (r *reader) answer(now int64, id uint32, body []byte) error {
 	if err != nil {
 		return err
 	}
+	r.muted = now + int64(throttleOf(body))
 	if code != protocol.None {
 		r.refuse(now, "fetch from "+r.addr, code)
 	}

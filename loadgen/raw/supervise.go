@@ -49,7 +49,7 @@ func (r *run) hung() {
 	case r.m.Over(now):
 	case oldest != never && now-oldest > int64(r.hungAfter):
 		r.m.Stop(fmt.Sprintf("a request has had no answer for %v", r.hungAfter))
-	case r.w.OnlyVerifies() && now-max(r.lastRead.Load(), r.m.Started()) > int64(r.hungAfter):
+	case r.w.OnlyVerifies() && now-max(r.lastRead.Load(), r.m.Started()) > int64(r.hungAfter+r.w.FetchWait):
 		r.m.Stop(fmt.Sprintf("not all is read, and nothing more has come for %v", r.hungAfter))
 	}
 }

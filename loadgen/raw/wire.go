@@ -3,6 +3,7 @@ package raw
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"millrace/loadgen/workload"
 	"millrace/protocol"
@@ -75,6 +76,12 @@ type fetched struct {
 	code      protocol.Code
 	high      int64
 	records   []byte
+}
+
+// throttleOf is for how long such an answer has its client wait.
+func throttleOf(body []byte) time.Duration {
+	b := kbin.Reader{Src: body}
+	return time.Duration(b.Int32()) * time.Millisecond
 }
 
 // fetchAnswer walks an answer from behind its correlation id and calls f with each partition. The
