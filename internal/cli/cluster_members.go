@@ -108,7 +108,7 @@ type voterRow struct {
 
 func (a *App) quorum(ctx context.Context) ([]voterRow, *Table, error) {
 	t := NewTable("QUORUM", "ID", "DIRECTORY", "ROLE", "LAG")
-	resp, err := a.describeQuorum(ctx)
+	resp, err := Ask[*kmsg.DescribeQuorumResponse](ctx, a, describeQuorum())
 	if err == nil && resp.ErrorCode != 0 {
 		err = Refused("the quorum", resp.ErrorCode, resp.ErrorMessage)
 	}
@@ -239,18 +239,25 @@ func (a *App) dispensable(ctx context.Context, id int32, lost bool) error {
 	return err
 }
 
-func (a *App) describeQuorum(ctx context.Context) (*kmsg.DescribeQuorumResponse, error) {
-	return Ask[*kmsg.DescribeQuorumResponse](ctx, a, &kmsg.DescribeQuorumRequest{
-		Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata",
-			Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}})
+func describeQuorum() *kmsg.DescribeQuorumRequest {
+	return &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata",
+		Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}}
 }
 
 // quorumLost says that no controller answers. Metadata cannot tell: it always names one, and without a controller
-// nobody is fenced. False, too, for who may not ask, and of a Kafka with ZooKeeper.
+// nobody is fenced. The brokers that were given are asked, and pass it on: what others advertise may be out of reach.
+// False, too, for who may not ask, and of a Kafka with ZooKeeper.
 func (a *App) quorumLost(ctx context.Context) bool {
-	resp, err := a.describeQuorum(ctx)
+	cl, err := a.client(ctx)
 	if err != nil {
-		return !strings.Contains(err.Error(), "broker is too old") // franz-go has no such error to compare with
+		return true
 	}
-	return resp.ErrorCode != 0 && resp.ErrorCode != kerr.ClusterAuthorizationFailed.Code
+	for _, b := range cl.SeedBrokers() {
+		if resp, err := describeQuorum().RequestWith(ctx, b); err == nil {
+			return resp.ErrorCode != 0 && resp.ErrorCode != kerr.ClusterAuthorizationFailed.Code
+		} else if strings.Contains(err.Error(), "broker is too old") { // franz-go has no such error to compare with
+			return false
+		}
+	}
+	return true
 }
