@@ -74,15 +74,15 @@ func (s *source) Snapshot() (*status.Snapshot, error) {
 	return snap, nil
 }
 
-// disk is in bytes the file system of the data directory that has least left: with one that is full, storage waits.
+// disk is in bytes the file system of the data directory that is fullest: with one that is full, storage waits.
 func (s *source) disk() (free, total int64) {
 	for _, dir := range s.dirs {
 		var fs unix.Statfs_t
 		if unix.Statfs(dir, &fs) != nil {
 			continue
 		}
-		if left := int64(fs.Bavail) * fs.Bsize; total == 0 || left < free {
-			free, total = left, int64(fs.Blocks)*fs.Bsize
+		if total == 0 || float64(fs.Bavail)/float64(fs.Blocks) < float64(free)/float64(total) {
+			free, total = int64(fs.Bavail)*fs.Bsize, int64(fs.Blocks)*fs.Bsize
 		}
 	}
 	return free, total

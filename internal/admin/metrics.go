@@ -147,7 +147,7 @@ func (e *emitter) broker(b *status.Broker) {
 	e.gauge("millrace_image_index", "Raft index of the metadata image in use.", float64(b.ImageIndex))
 	e.gauge("millrace_partitions_set_aside", "Partitions not served because of their files.",
 		float64(b.OfflineLogs))
-	e.gauge("millrace_disk_free_bytes", "Space left in the data directory that has least.", float64(b.DiskFree))
+	e.gauge("millrace_disk_free_bytes", "Space left in the data directory that is fullest.", float64(b.DiskFree))
 	e.counter("millrace_helper_file_operations_total", "Reads, writes and syncs of files by helper threads.",
 		float64(b.HelperFileOps))
 	e.gauge("millrace_disk_total_bytes", "Size of that directory's filesystem.", float64(b.DiskTotal))

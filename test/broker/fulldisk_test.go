@@ -88,7 +88,9 @@ func TestStartOnFullDisk(t *testing.T) {
 }
 
 func TestFullestDiskIsMeasured(t *testing.T) {
-	p := Start(t, t.TempDir()+","+filepath.Join(smallDisk(t, "8m"), "data"), "--cores", "1")
+	second := smallDisk(t, "8m")
+	must(t, os.WriteFile(filepath.Join(second, "ballast"), make([]byte, 7<<20), 0o600))
+	p := Start(t, filepath.Join(smallDisk(t, "256m"), "data")+","+filepath.Join(second, "data"), "--cores", "1")
 	if _, body := p.probe(t, "/metrics"); !strings.Contains(body, "millrace_disk_total_bytes 8.388608e+06") {
 		t.Error("the second directory is not what the metrics have")
 	}

@@ -69,7 +69,7 @@ type Broker struct {
 	Brokers     int   // registered brokers
 	Topics      int   // including internal ones
 	ImageIndex  int64 // raft index of the metadata image in use
-	DiskFree    int64 // bytes left to this user in the filesystem of the data directory that has least
+	DiskFree    int64 // bytes left to this user in the filesystem of the fullest data directory
 	DiskTotal   int64
 	OfflineLogs int // partitions that this node should serve and cannot
 
