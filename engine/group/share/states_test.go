@@ -56,8 +56,10 @@ func TestNoStateIsBegunBesideItsDeletion(t *testing.T) {
 		if code, begin := l.alter(); code != protocol.CoordinatorLoadInProgress || begin != nil {
 			t.Errorf("%s: offsets are altered: %v", name, code)
 		}
-		if l.join() != nil || l.join() != nil {
-			t.Errorf("%s: a member begins it", name)
+		for range 2 { // the second changes nothing, so that the group might take all for settled
+			if l.join() != nil {
+				t.Errorf("%s: a member begins it", name)
+			}
 		}
 		if over(l, topics); l.join() == nil {
 			t.Errorf("%s: it is never begun", name)
