@@ -7,8 +7,8 @@ import "millrace/segment/journal"
 // reserve was made for.
 func (op *opening) firstSize() int64 {
 	size := min(op.o.JournalFile, journal.FirstFile)
-	free, err := op.o.FS.Free(op.o.journalDir())
-	if each := floor(free / int64(op.cores+1)); err == nil && each < size {
+	disk, err := op.o.FS.Space(op.o.journalDir())
+	if each := floor(disk.Free / int64(op.cores+1)); err == nil && each < size {
 		size = max(each, minJournalFile)
 	}
 	return size

@@ -67,7 +67,7 @@ func (s *Shard) lookForRoom() {
 	files, dirs, least := s.o.FS, s.o.logDirs(), s.o.reserveSize(s.cores)+s.Stats().DirtyBytes*int64(s.cores)
 	s.job(jobEraseRoom, nil, func() any {
 		for _, dir := range dirs {
-			if free, err := files.Free(dir); err == nil && free < least {
+			if disk, err := files.Space(dir); err == nil && disk.Free < least {
 				return dir
 			}
 		}

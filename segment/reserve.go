@@ -43,8 +43,8 @@ func StartRoom(cores int) int64 { return startRoom(cores, journal.FirstFile) }
 // yieldReserve takes from the reserve if the disk has less left than this start may need.
 func (op *opening) yieldReserve() error {
 	for _, dir := range op.o.reserves() {
-		free, err := op.o.FS.Free(dir)
-		if err != nil || free >= op.o.reserveSize(op.cores)/2 {
+		disk, err := op.o.FS.Space(dir)
+		if err != nil || disk.Free >= op.o.reserveSize(op.cores)/2 {
 			continue // what is missing will say so itself
 		}
 		err = halveReserve(op.o.FS, reserveName(dir), startRoom(op.cores, minJournalFile))
@@ -91,7 +91,7 @@ func makeReserve(files vfs.FS, dir string, size int64) bool {
 	if info, err := files.Stat(name); err == nil && info.Size() == size {
 		return true
 	}
-	if free, err := files.Free(dir); err != nil || free < reserveRoom*size {
+	if disk, err := files.Space(dir); err != nil || disk.Free < reserveRoom*size {
 		return false
 	}
 	f, err := files.Open(name, vfs.Create, false)

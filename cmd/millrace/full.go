@@ -39,8 +39,8 @@ func (r *runner) fullDisk(err error) error {
 	}
 	var short []string
 	for _, p := range places {
-		if free, e := vfs.OS().Free(p.dir); e == nil && free < p.need {
-			short = append(short, shortOf(p.dir, free, p.need))
+		if disk, e := vfs.OS().Space(p.dir); e == nil && disk.Free < p.need {
+			short = append(short, shortOf(p.dir, disk.Free, p.need))
 		}
 	}
 	if len(short) == 0 { // a quota, or somebody has made room meanwhile

@@ -74,13 +74,13 @@ func shareFiles(limit uint64, cores int) (segments, connections int, err error) 
 }
 
 // checkDisk refuses to begin a data directory where it could not be gone on with.
-func checkDisk(dir string, cores int, free func(dir string) (int64, error)) error {
+func checkDisk(dir string, cores int, space func(dir string) (vfs.Space, error)) error {
 	if _, err := os.Stat(filepath.Join(dir, "raft")); err == nil {
 		return nil // begun: whoever has data must be able to get at it
 	}
 	need := hraft.MinFree + segment.StartRoom(cores) + firstTopics
-	if left, err := free(existing(dir)); err == nil && left < need {
-		return cli.Failed("Too little room: %s.\n%s", shortOf(dir, left, need), makeRoom)
+	if disk, err := space(existing(dir)); err == nil && disk.Free < need {
+		return cli.Failed("Too little room: %s.\n%s", shortOf(dir, disk.Free, need), makeRoom)
 	}
 	return nil
 }
@@ -99,17 +99,17 @@ func existing(dir string) string {
 
 // journalRoom is how much journals may take by default on the disk of a directory.
 func journalRoom(dir string, least int64) int64 {
-	var st unix.Statfs_t
-	if unix.Statfs(existing(dir), &st) != nil {
+	disk, err := vfs.OS().Space(existing(dir))
+	if err != nil {
 		return math.MaxInt64
 	}
-	return max(int64(st.Blocks)*st.Bsize/diskShare, least)
+	return max(disk.Total/diskShare, least)
 }
 
 // fit shares out what this process may have, once its limits are raised.
 func (r *runner) fit() error {
 	c := &r.engine
-	if err := checkDisk(c.DataDir, c.Cores, vfs.OS().Free); err != nil {
+	if err := checkDisk(c.DataDir, c.Cores, vfs.OS().Space); err != nil {
 		return err
 	}
 	var l unix.Rlimit

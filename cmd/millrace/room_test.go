@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"millrace/internal/vfs"
 )
 
 // No budget is larger than the limit that it is a part of, and what is too little is refused
@@ -31,7 +33,9 @@ func TestBudgetsFitTheirLimits(t *testing.T) {
 			}
 		}
 	}
-	err := checkDisk(t.TempDir()+"/new", 1, func(string) (int64, error) { return 16 << 20, nil })
+	err := checkDisk(t.TempDir()+"/new", 1, func(string) (vfs.Space, error) {
+		return vfs.Space{Free: 16 << 20}, nil
+	})
 	if err == nil || !strings.Contains(err.Error(), "needs 1") {
 		t.Errorf("a small disk: %v", err)
 	}

@@ -8,8 +8,7 @@ import (
 	"millrace/engine"
 	"millrace/internal/admin"
 	"millrace/internal/admin/status"
-
-	"golang.org/x/sys/unix"
+	"millrace/internal/vfs"
 )
 
 // source is the admin server's view of a broker that is not there yet, serves, or stops.
@@ -77,12 +76,9 @@ func (s *source) Snapshot() (*status.Snapshot, error) {
 // disk is in bytes the file system of the data directory that is fullest: with one that is full, storage waits.
 func (s *source) disk() (free, total int64) {
 	for _, dir := range s.dirs {
-		var fs unix.Statfs_t
-		if unix.Statfs(dir, &fs) != nil {
-			continue
-		}
-		if total == 0 || float64(fs.Bavail)/float64(fs.Blocks) < float64(free)/float64(total) {
-			free, total = int64(fs.Bavail)*fs.Bsize, int64(fs.Blocks)*fs.Bsize
+		d, err := vfs.OS().Space(dir)
+		if err == nil && (total == 0 || float64(d.Free)/float64(d.Total) < float64(free)/float64(total)) {
+			free, total = d.Free, d.Total
 		}
 	}
 	return free, total

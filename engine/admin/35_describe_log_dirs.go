@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sys/unix"
 
 	"millrace/engine/request"
 	"millrace/protocol"
@@ -102,12 +101,8 @@ func (k *Cluster) answerLogDirs(rq *request.Request, topics []kmsg.DescribeLogDi
 		for i, dir := range dirs {
 			d := &resp.Dirs[i]
 			d.Dir, d.TotalBytes, d.UsableBytes = LogDir(dir), -1, -1 // −1: it does not tell
-			if n, err := fs.Free(dir); err == nil {
-				d.UsableBytes = n
-			}
-			var st unix.Statfs_t
-			if unix.Statfs(dir, &st) == nil {
-				d.TotalBytes = int64(st.Blocks) * st.Bsize
+			if disk, err := fs.Space(dir); err == nil {
+				d.TotalBytes, d.UsableBytes = disk.Total, disk.Free
 			}
 		}
 		return nil

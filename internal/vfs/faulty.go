@@ -30,7 +30,7 @@ const (
 	CallSyncDir
 	CallSyncFS
 	CallLock
-	CallFree
+	CallSpace
 	CallAny Call = 1<<iota - 1
 )
 
@@ -200,11 +200,11 @@ func (f *Faults) Lock(name string) (func() error, error) {
 	return f.FS.Lock(name)
 }
 
-func (f *Faults) Free(dir string) (int64, error) {
-	if _, err := f.fault(CallFree, dir); err != nil {
-		return 0, pathError("statfs", dir, err)
+func (f *Faults) Space(dir string) (Space, error) {
+	if _, err := f.fault(CallSpace, dir); err != nil {
+		return Space{}, pathError("statfs", dir, err)
 	}
-	return f.FS.Free(dir)
+	return f.FS.Space(dir)
 }
 
 // ReadFd, WriteFd and SyncFd serve the simulator's ring; the FS inside must be ByFd.

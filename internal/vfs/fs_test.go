@@ -221,8 +221,8 @@ func TestNames(t *testing.T) {
 		if err := f.Remove(filepath.Join(dir, "no")); !errors.Is(err, fs.ErrNotExist) {
 			t.Fatalf("remove: %v", err)
 		}
-		if free, err := f.Free(dir); err != nil || free <= 0 {
-			t.Fatalf("free %d %v", free, err)
+		if s, err := f.Space(dir); err != nil || s.Free <= 0 || s.Total < s.Free {
+			t.Fatalf("space: %v, %v", s, err)
 		}
 	})
 }

@@ -175,7 +175,7 @@ func (m *Mem) call(op, name string) error {
 	return nil
 }
 
-// Used is the number of bytes in use, as Free counts them.
+// Used is the number of bytes in use, as Space counts them.
 func (m *Mem) Used() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -510,12 +510,12 @@ func (m *Mem) Lock(name string) (unlock func() error, err error) {
 	}, nil
 }
 
-// Free is what SetCapacity leaves, or a lot without it.
-func (m *Mem) Free(string) (int64, error) {
+// Space is what SetCapacity leaves, or a lot without it.
+func (m *Mem) Space(string) (Space, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.capacity == 0 {
-		return 1 << 40, nil
+		return Space{Free: 1 << 40, Total: 1 << 40}, nil
 	}
-	return max(0, m.capacity-m.used), nil
+	return Space{Free: max(0, m.capacity-m.used), Total: m.capacity}, nil
 }

@@ -240,8 +240,8 @@ func TestCapacity(t *testing.T) {
 	m.SetCapacity(64 << 10)
 	f := openMem(t, m, "/a")
 	must(t, f.Preallocate(0, 32<<10))
-	if free, _ := m.Free("/"); free != 32<<10 {
-		t.Fatalf("free %d", free)
+	if s, _ := m.Space("/"); s.Free != 32<<10 {
+		t.Fatalf("free %d", s.Free)
 	}
 	g := openMem(t, m, "/b")
 	n, err := m.WriteFd(g.Fd(), filled(40<<10, 1), 0, false)
@@ -257,12 +257,12 @@ func TestCapacity(t *testing.T) {
 	_, err = f.WriteAt(filled(32<<10, 3), 0) // into what was preallocated
 	must(t, err)
 	must(t, m.Remove("/b"))
-	if free, _ := m.Free("/"); free != 0 {
-		t.Fatalf("an open file's space was freed: %d", free)
+	if s, _ := m.Space("/"); s.Free != 0 {
+		t.Fatalf("an open file's space was freed: %d", s.Free)
 	}
 	must(t, g.Close())
-	if free, _ := m.Free("/"); free != 32<<10 {
-		t.Fatalf("free after remove: %d", free)
+	if s, _ := m.Space("/"); s.Free != 32<<10 {
+		t.Fatalf("free after remove: %d", s.Free)
 	}
 	must(t, f.Truncate(0))
 	must(t, m.SyncFS("/"))

@@ -184,15 +184,6 @@ func (osFS) Lock(name string) (unlock func() error, err error) {
 	return func() error { return pathError("unlock", name, unix.Close(fd)) }, nil
 }
 
-// Free is the space left to this user.
-func (osFS) Free(dir string) (int64, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, pathError("statfs", dir, err)
-	}
-	return int64(st.Bavail) * st.Bsize, nil
-}
-
 func pathError(op, name string, err error) error {
 	if err == nil {
 		return nil

@@ -170,7 +170,10 @@ func (o *Options) defaults() {
 		}
 	}
 	if dir := o.Dir; o.free == nil {
-		o.free = func() (int64, error) { return vfs.OS().Free(dir) }
+		o.free = func() (int64, error) {
+			disk, err := vfs.OS().Space(dir)
+			return disk.Free, err
+		}
 	}
 	if o.SnapshotEvery == 0 {
 		o.SnapshotEvery = 8192

@@ -89,10 +89,6 @@ func Join(ctx context.Context, o Options, c Cluster) (*Node, error) {
 	c.Timeout, c.Controller.Node = cmp.Or(c.Timeout, 750*time.Millisecond), o.Node
 	n := &Node{o: o, c: c, latch: newLatch(o.OnFatal), poke: make(chan raft.Observation, 1)}
 	n.latch.patience, n.fsm = cmp.Or(c.Stall, 10*time.Second), newFSM(n.latch)
-	n.o.free = func() (int64, error) { // it is asked before each write, and may hang as well
-		defer n.latch.watch("free space")()
-		return o.free()
-	}
 	n.port = peerport.Port{Secret: c.Secret, TLS: c.TLS, Self: func() peerport.Hello { return *n.self.Load() },
 		Admit: n.admit, Take: n.taken}
 	var err error

@@ -7,8 +7,6 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
-
-	"millrace/internal/vfs"
 )
 
 // snapshotFiles are the library's. It leaves the directory of a snapshot that could not be written, with what there is
@@ -27,7 +25,7 @@ func openSnapshots(o Options, words *logger) (*snapshotFiles, error) {
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(o.Dir, 2, words)
 	if err != nil {
 		spare := newSpareFS(o.Dir, o.SegmentBytes)
-		if left, e := vfs.OS().Free(o.Dir); e != nil || left >= MinFree || !spare.yield() {
+		if !o.nearlyFull() || !spare.yield() {
 			return nil, err
 		}
 		snaps, err = raft.NewFileSnapshotStoreWithLogger(o.Dir, 2, words)
