@@ -15,21 +15,26 @@ import (
 
 // Owners decides whose a directory is, for all cores. It is ready as a zero value.
 type Owners struct {
-	// Held, by the directory's name, by jobs that rely on it or move it.
-	locks [64]sync.Mutex
+	held sync.Map // by directory: a channel that is closed when it is released
 
 	mu      sync.Mutex
 	known   map[protocol.TopicID]bool // topics of which some core has, or had, a log
 	dropped map[protocol.TopicID]bool // and those of which one has dropped it
 }
 
-// lock is that of a partition's directory: others of the same lock only wait a little.
-func (o *Owners) lock(name string) *sync.Mutex {
-	h := uint32(2166136261) // FNV-1a
-	for i := range len(name) {
-		h = (h ^ uint32(name[i])) * 16777619
+// hold is for jobs that rely on a directory or move it. Each has a lock of its own, for a job may hang with its disk.
+func (o *Owners) hold(dir string) (release func()) {
+	mine := make(chan struct{})
+	for {
+		others, taken := o.held.LoadOrStore(dir, mine)
+		if !taken {
+			return func() {
+				o.held.Delete(dir)
+				close(mine)
+			}
+		}
+		<-others.(chan struct{})
 	}
-	return &o.locks[h%uint32(len(o.locks))]
 }
 
 // Know says that there is a log of a topic.
@@ -92,9 +97,7 @@ func OfFiles(dir string, err error) error {
 // create it is made first.
 func (o *Owners) In(files vfs.FS, dir string, id protocol.TopicID, create bool,
 	f func() error) error {
-	lock := o.lock(dir)
-	lock.Lock()
-	defer lock.Unlock()
+	defer o.hold(dir)()
 	if create {
 		if err := o.ownDir(files, dir, id); err != nil {
 			return fmt.Errorf("partdir: make %s: %w", dir, err)
@@ -220,9 +223,7 @@ func (o *Owners) takeDir(files vfs.FS, dir string, id protocol.TopicID) error {
 // MoveAway gives the directory of a deleted topic another name, if it is still that topic's. The caller makes that
 // durable.
 func (o *Owners) MoveAway(files vfs.FS, dir, id, gone string) error {
-	lock := o.lock(dir)
-	lock.Lock()
-	defer lock.Unlock()
+	defer o.hold(dir)()
 	have, ok, err := ReadID(files, dir)
 	if err != nil || !ok || have.String() != id {
 		return err
@@ -250,9 +251,7 @@ func Clear(files vfs.FS, dir string) error {
 
 // MoveIn gives a directory that was made elsewhere the name of its partition.
 func (o *Owners) MoveIn(files vfs.FS, from, dir string) error {
-	lock := o.lock(dir)
-	lock.Lock()
-	defer lock.Unlock()
+	defer o.hold(dir)()
 	if err := files.Rename(from, dir); err != nil {
 		return err
 	}
@@ -261,9 +260,7 @@ func (o *Owners) MoveIn(files vfs.FS, from, dir string) error {
 
 // Sync makes a partition's directory durable, whosever it is by now.
 func (o *Owners) Sync(files vfs.FS, dir string) error {
-	lock := o.lock(dir)
-	lock.Lock()
-	defer lock.Unlock()
+	defer o.hold(dir)()
 	f, err := files.Open(filepath.Join(dir, Metadata), vfs.ReadWrite, false)
 	if err != nil {
 		return fmt.Errorf("partdir: open %s: %w", filepath.Join(dir, Metadata), err)
