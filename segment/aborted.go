@@ -74,7 +74,7 @@ func (rd *reader) searchAborts(a *abortSearch) {
 		}
 		if !ok {
 			files, read := rd.fs, g.sideReader()
-			rd.job(jobAborts, a, func() any {
+			rd.readerJob(jobAborts, a, func() any {
 				found, rule, err := read.Aborts(files)
 				return abortsRead{found, rule, err}
 			})

@@ -217,9 +217,11 @@ func (s *Shard) prepare(g *seg, need int64, toRead bool) {
 	if f != nil {
 		s.files.pin(g)
 	}
-	j := s.job(jobPrepare, g, func() any { return prepareFile(sh, fs, dir, id, base, f, create, alloc, need, wish) })
+	run := func() any { return prepareFile(sh, fs, dir, id, base, f, create, alloc, need, wish) }
 	if toRead {
-		j.Does = Opens
+		s.readerJob(jobPrepare, g, run).Does = Opens
+	} else {
+		s.job(jobPrepare, g, run)
 	}
 }
 

@@ -16,7 +16,8 @@ const (
 	commitPatience = 6 * time.Second
 	// Reads and writes of segments get so many times as long as a commit, for they may queue; slowLeast in any case.
 	slowTimes, slowLeast = 5, 10 * time.Second
-	// And jobs that sync thousands of files, or a whole file system, so many times as long as those.
+	// And jobs that sync thousands of files, or a whole file system, or may read a whole segment, so many
+	// times as long as those.
 	longTimes = 4
 )
 
@@ -48,7 +49,7 @@ func (s *Shard) Hangs(now clock.Instant, patience time.Duration) bool {
 		case jobJournal, jobCheckpoint, jobComplete, jobMove, jobTruncate, jobSwitch:
 			until, allowed = s.crowded, longTimes*slow
 		}
-		if j.since != 0 && until.Sub(j.since) > allowed {
+		if j.since != 0 && until.Sub(j.since) > allowed || j.seen != 0 && now.Sub(j.seen) > longTimes*slow {
 			return true
 		}
 	}
@@ -66,6 +67,11 @@ var errHangs = errors.New("storage hangs: clients wait for a disk that does not 
 // tellHanging says once when that begins, and once when it is over. One look is not believed: the process may have
 // been stopped for a while.
 func (s *Shard) tellHanging() {
+	for j := range s.jobs.All {
+		if j.seen == 0 && j.begun != nil && j.begun.Load() {
+			j.seen = s.now.Mono
+		}
+	}
 	h := &s.hanging
 	if h.since = cmp.Or(h.since, s.now.Mono); !s.Hangs(s.now.Mono, commitPatience) {
 		h.since = 0

@@ -125,3 +125,40 @@ func TestCommitsAndReadsThatHang(t *testing.T) {
 	shows("commit", time.Second, stuckOp(opCommit))
 	r.stop()
 }
+
+// Nothing else shows of a disk that is only read. Thousands of such jobs may queue, which is no fault.
+func TestOpensForReadersThatHang(t *testing.T) {
+	for name, kind := range map[string]jobKind{"file": jobPrepare, "index": jobIndex} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, 0)
+			r.topic(1, 1, DefaultConfig())
+			r.open()
+			r.fill(20, 3000)
+			r.stop()
+			r.open()
+			s := r.shards[0]
+			id := s.Read(r.log(firstTP), 10, 20, 1<<20, false)
+			var held []effect
+			hangsAfter := func(looks int) bool {
+				for range looks {
+					r.now.Mono = r.now.Mono.Add(retentionEvery)
+					r.hang(&held, stuckJob(kind))
+				}
+				return s.Hangs(r.now.Mono, time.Second)
+			}
+			if hangsAfter(30) || len(held) != 1 {
+				t.Fatalf("it hangs in the queue, or %d jobs do", len(held))
+			}
+			result := held[0].job.Run()
+			if hangsAfter(4) || !hangsAfter(2) {
+				t.Error("it does not show 40 s after it was seen to have begun")
+			}
+			held[0].job.Run = func() any { return result }
+			r.waiting = append(r.waiting, held...)
+			if r.take(s, r.await(s, id)); s.Hangs(r.now.Mono, time.Second) {
+				t.Error("it still hangs")
+			}
+			r.stop()
+		})
+	}
+}

@@ -49,7 +49,7 @@ func (rd *reader) loadIndex(g *seg, p beside.Purpose) {
 	}
 	g.loading = true
 	owners, files, read := rd.owners, rd.fs, g.sideReader()
-	if j := rd.job(jobIndex, g, func() any { return read.Load(owners, files, p) }); !read.Rebuilds() {
+	if j := rd.readerJob(jobIndex, g, func() any { return read.Load(owners, files, p) }); !read.Rebuilds() {
 		j.Does = Opens
 	}
 }

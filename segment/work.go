@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"sync/atomic"
+
 	"millrace/internal/clock"
 	"millrace/internal/spare"
 )
@@ -71,6 +73,10 @@ type jobOf struct {
 	kind  jobKind
 	arg   any
 	since clock.Instant // 0: it is not yet handed over
+
+	// Of jobs for readers, which may queue for minutes on a disk that works:
+	begun *atomic.Bool  // by a helper
+	seen  clock.Instant // when that was first found; 0: not yet
 }
 
 // newOp is called in a turn.
@@ -83,6 +89,17 @@ func (w *work) newOp(o op) uint32 {
 func (w *work) job(kind jobKind, arg any, run func() any) *Job {
 	w.newJobs = append(w.newJobs, Job{ID: w.jobs.Put(jobOf{kind: kind, arg: arg}), Run: run})
 	return &w.newJobs[len(w.newJobs)-1]
+}
+
+// readerJob is job for what a reader waits for.
+func (w *work) readerJob(kind jobKind, arg any, run func() any) *Job {
+	begun := new(atomic.Bool)
+	j := w.job(kind, arg, func() any {
+		begun.Store(true)
+		return run()
+	})
+	w.jobs.At(j.ID).begun = begun
+	return j
 }
 
 // call queues work that does not block.
