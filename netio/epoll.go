@@ -21,12 +21,12 @@ type epoll struct {
 	epfd  int32
 	tid   int
 
-	done  queue.Queue[Completion] // that are known before Reap asks
-	fds   []fdState               // by descriptor
-	slots slab
-	vecs  vecPool
-	hot   []int32 // descriptors that had more to give than one visit takes
-	files filePool
+	done          queue.Queue[Completion] // that are known before Reap asks
+	fds           []fdState               // by descriptor
+	slots         slab
+	vecs          vecPool
+	hot           []int32  // descriptors that had more to give than one visit takes
+	reads, writes filePool // apart, so that slow reads hold up no commit
 	work
 
 	populator populator
@@ -71,7 +71,8 @@ func NewEpoll(o Options) (Ring, error) {
 		_ = unix.Close(epfd)
 		return nil, fmt.Errorf("netio: eventfd: %w", err)
 	}
-	e.files.open(&e.waker, o.FileWorkers)
+	e.reads.open(&e.waker, o.FileWorkers)
+	e.writes.open(&e.waker, o.FileWorkers)
 	return e, nil
 }
 
@@ -269,7 +270,8 @@ func (e *epoll) Close() error {
 	if e.epfd < 0 {
 		return nil
 	}
-	e.files.close()
+	e.reads.close()
+	e.writes.close()
 	e.populator.close()
 	e.waker.close()
 	err := unix.Close(int(e.epfd))

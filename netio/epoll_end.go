@@ -52,7 +52,7 @@ func (e *epoll) cancel(fd int32, target Tag) int32 {
 	}
 	for i := 0; st.fileOps > 0 && i < len(e.slots.all); i++ {
 		if p := &e.slots.all[i]; p.used && p.tag == target {
-			if !e.files.withdraw(int32(i)) {
+			if !e.workers(p.kind).withdraw(int32(i)) {
 				return -int32(unix.EALREADY)
 			}
 			e.fileEnded(int32(i), -int32(unix.ECANCELED))
@@ -79,15 +79,24 @@ func (e *epoll) startFile(op *Op) {
 	e.calls++ // the worker's
 	e.state(op.Fd).fileOps++
 	p := &e.slots.all[i]
-	e.files.push(fileOp{slot: i, kind: p.kind, dsync: p.flags&Dsync != 0, fd: p.fd, off: p.off,
+	e.workers(p.kind).push(fileOp{slot: i, kind: p.kind, dsync: p.flags&Dsync != 0, fd: p.fd, off: p.off,
 		mem: p.mem, vec: p.vec})
 }
 
 // takeFiles collects what the workers have done.
 func (e *epoll) takeFiles() {
-	for _, d := range e.files.done.take() {
-		e.fileEnded(d.slot, d.res)
+	for _, pool := range [...]*filePool{&e.writes, &e.reads} {
+		for _, d := range pool.done.take() {
+			e.fileEnded(d.slot, d.res)
+		}
 	}
+}
+
+func (e *epoll) workers(k Kind) *filePool {
+	if k == OpRead {
+		return &e.reads
+	}
+	return &e.writes
 }
 
 func (e *epoll) fileEnded(i int32, res int32) {

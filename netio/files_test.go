@@ -174,3 +174,22 @@ func TestCloseWithFileOpsInFlight(t *testing.T) {
 		}
 	})
 }
+
+func TestReadsThatHangHoldUpNoWrite(t *testing.T) {
+	onEngines(t, Options{}, func(t *testing.T, h *harness) {
+		e, is := h.ring.(*epoll)
+		if !is {
+			return // the kernel has threads for those that block
+		}
+		e.reads.workers = e.reads.limit // as if none of them came back
+		fd := openFile(t, h, t.TempDir(), false)
+		read, write := h.tag(), h.tag()
+		h.submit(Op{Kind: OpRead, Fd: *fd, Tag: read, Mem: h.mem(4096)},
+			Op{Kind: OpWrite, Flags: Dsync, Fd: *fd, Tag: write, Mem: h.mem(4096)})
+		h.want(write, 4096)
+		cancel := h.tag()
+		h.submit(Op{Kind: OpCancel, Fd: *fd, Tag: cancel, Target: read})
+		h.want(cancel, 0)
+		h.want(read, -int32(unix.ECANCELED))
+	})
+}

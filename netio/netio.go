@@ -173,6 +173,6 @@ type Options struct {
 	Peers func(i int32) Ring
 	// Mapped knows the memory that is files'. A send of it must be of pieces (Vec) and not WaitAll. Nil: there is none.
 	Mapped Mapped
-	// FileWorkers bounds the epoll engine's threads for blocking file ops; 0 = 4.
+	// FileWorkers bounds the epoll engine's threads for reads of files, and those for writes; 0 = 4 each.
 	FileWorkers int
 }
