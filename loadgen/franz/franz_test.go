@@ -13,6 +13,7 @@ import (
 
 	"millrace/loadgen/cluster"
 	"millrace/loadgen/ledger"
+	"millrace/loadgen/measure"
 	"millrace/loadgen/result"
 	"millrace/loadgen/stub"
 	"millrace/loadgen/workload"
@@ -296,7 +297,7 @@ func TestVerifyReadsBeyondItsDuration(t *testing.T) {
 func TestFetchesThatHangUntilTheEnd(t *testing.T) {
 	t.Parallel()
 	s, w := filled(t, workload.Consume)
-	w.Again, w.Duration = true, lateFetch+3*time.Second
+	w.Again, w.Duration = true, measure.LateFetch+3*time.Second
 	r := run(t, t.Context(), w, stub.Step{When: func(result.Interval) bool { return true },
 		Do: func() { s.Hold(w.Duration + time.Second) }})
 	if !strings.Contains(r.Partial, "no answer") {

@@ -25,7 +25,6 @@ const (
 	readLimit   = 30 * time.Second // for readers, while nothing more comes
 	assignLimit = 60 * time.Second // for groups to be formed
 	hurry       = 2 * time.Second  // for all of it when the user wants to go, or the load has failed
-	lateFetch   = 5 * time.Second  // beyond their wait, for fetches when the measurement ends
 	closeLimit  = 5 * time.Second  // for clients to say good-bye
 )
 
@@ -93,7 +92,8 @@ func Run(ctx context.Context, w *workload.Workload, observers ...result.Observer
 		return nil, err
 	}
 	warmup, duration := w.Times()
-	l := &load{w: w, places: w.Places(), begun: make(chan struct{}), written: make([]atomic.Int64, w.Places().Len()),
+	places := w.Places()
+	l := &load{w: w, places: places, begun: make(chan struct{}), written: make([]atomic.Int64, places.Len()),
 		m: measure.New(measure.Options{Warmup: warmup, Duration: duration, Interval: w.Interval,
 			Messages: w.Messages, MaxBytes: w.MaxBytes, Reading: !w.Produces(),
 			Rate: w.Rate.PerSecond, Cost: cost, Observers: observers})}
@@ -281,7 +281,7 @@ func (l *load) watch(ctx context.Context) {
 	for {
 		now := l.m.Now()
 		if l.m.Over(now) || ctx.Err() != nil {
-			if !l.w.Produces() && l.unfetched(now) > lateFetch { // else the drain sees to readers
+			if !l.w.Produces() && l.unfetched(now) > measure.LateFetch { // else the drain sees to readers
 				l.stop(errors.New("loadgen: fetches had no answer at the end of the measurement"))
 			}
 			return

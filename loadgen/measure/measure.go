@@ -14,6 +14,9 @@ import (
 	"millrace/loadgen/result"
 )
 
+// LateFetch is how long beyond its wait a fetch may be under way when a measurement ends.
+const LateFetch = 5 * time.Second
+
 // Options of a measurement.
 type Options struct {
 	Warmup   time.Duration

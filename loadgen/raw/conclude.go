@@ -86,7 +86,7 @@ func (r *run) unfetched() {
 	for _, t := range r.threads {
 		for _, m := range t.members {
 			f, ok := m.(*reader)
-			if ok && f.waiting && now-max(f.asked, f.muted) > int64(r.w.FetchWait+lateFetch) {
+			if ok && f.waiting && now-max(f.asked, f.muted) > int64(r.w.FetchWait+measure.LateFetch) {
 				t.rec.Record(measure.Service, f.asked, now)
 				t.rec.Fail(0, "no answer", "to a fetch that was sent to "+f.addr)
 				r.m.Stop("fetches had no answer at the end of the measurement: they count with the time until then")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"millrace/loadgen/ledger"
+	"millrace/loadgen/measure"
 	"millrace/loadgen/result"
 	"millrace/loadgen/stub"
 	"millrace/loadgen/workload"
@@ -253,7 +254,7 @@ func TestFetchesThatHangUntilTheEnd(t *testing.T) {
 	t.Parallel()
 	s := startStub(t, stub.Options{Keep: 1 << 20})
 	w := load(workload.Consume, s)
-	w.From, w.FetchWait, w.Duration = workload.FromEnd, 50*time.Millisecond, lateFetch+3*time.Second
+	w.From, w.FetchWait, w.Duration = workload.FromEnd, 50*time.Millisecond, measure.LateFetch+3*time.Second
 	r := mustRun(t, w, stub.Step{When: func(v result.Interval) bool { return v.Requests > 0 },
 		Do: func() { s.Hold(w.Duration + 2*time.Second) }})
 	if most := r.Latencies[result.Service].Max; !strings.Contains(r.Partial, "no answer") || most < 5e6 {

@@ -67,8 +67,6 @@ const (
 	verifyPatience = time.Minute
 	// stoppedPatience is how long they are when the run was stopped.
 	stoppedPatience = time.Second
-	// lateFetch is how long beyond its wait a fetch may be under way when the measurement ends.
-	lateFetch = 5 * time.Second
 )
 
 // codecs by the names that workloads use.
