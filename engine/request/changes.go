@@ -213,11 +213,16 @@ func (rq *Request) tellForgotten(req *kmsg.OffsetDeleteRequest, resp *kmsg.Offse
 			list.add(Short(t.Topic) + "/" + strconv.Itoa(int(p.Partition)))
 		}
 	}
+	rq.tellOffsets("deleted", req.Group, "partitions", list, code)
+}
+
+// tellOffsets tells what was done to the listed offsets of a group, and with a code that others were refused.
+func (rq *Request) tellOffsets(done, group, listed string, list *items, code int16) {
 	if list.count > 0 {
-		rq.tell(outcome{done: "offsets deleted", about: []any{"group", Short(req.Group), "partitions", list.String()}})
+		rq.tell(outcome{done: "offsets " + done, about: []any{"group", Short(group), listed, list.String()}})
 	}
 	if code != 0 {
-		rq.tell(outcome{refused: "offsets not deleted", code: code, about: []any{"group", Short(req.Group)}})
+		rq.tell(outcome{refused: "offsets not " + done, code: code, about: []any{"group", Short(group)}})
 	}
 }
 
@@ -243,12 +248,7 @@ func (rq *Request) tellReset(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCom
 			list.add(Short(t.Topic) + "/" + offsetText(p.Partition, req.Topics[i].Partitions[j].Offset))
 		}
 	}
-	if list.count > 0 {
-		rq.tell(outcome{done: "offsets set", about: []any{"group", Short(req.Group), "offsets", list.String()}})
-	}
-	if code != 0 {
-		rq.tell(outcome{refused: "offsets not set", code: code, about: []any{"group", Short(req.Group)}})
-	}
+	rq.tellOffsets("set", req.Group, "offsets", list, code)
 }
 
 // tellEnded tells of transactions that were ended past their coordinator, as tools do with those that hang.
