@@ -33,7 +33,11 @@ func (k *Cluster) DescribeProducers(rq *request.Request, req *kmsg.DescribeProdu
 				rp.ErrorCode, rp.ErrorMessage = errorOf(itemOf(protocol.UnknownTopicOrPartition))
 			default:
 				all = append(all, on(top, index, &rp.ErrorCode, func(part Partition, ok func()) {
-					rp.ActiveProducers = activeProducers(part)
+					if part.Log().Fault() != nil {
+						rp.ErrorCode = int16(protocol.KafkaStorageError)
+					} else {
+						rp.ActiveProducers = activeProducers(part)
+					}
 					ok()
 				}))
 			}
