@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"time"
 
@@ -193,11 +194,10 @@ func (c *Core) endStates(name string, topics []record.Named, then func(c *Core, 
 		return protocol.Code(resp.(*kmsg.DeleteShareGroupStateResponse).Topics[0].Partitions[0].ErrorCode)
 	}, func(c *Core, codes stateCodes) {
 		c.forgetShares(name, topics)
-		if len(codes) > 0 {
-			then(c, codes)
-			return
-		}
-		c.shareStep(name, func(g *shares.Group, t *group.Turn) { g.Ended(t, topics) },
+		gone := slices.DeleteFunc(slices.Clone(topics), func(n record.Named) bool {
+			return codes.of(n.Topic) != protocol.None
+		})
+		c.shareStep(name, func(g *shares.Group, t *group.Turn) { g.Ended(t, gone) },
 			func(c *Core, _ protocol.Code) { then(c, codes) })
 	})
 }
