@@ -293,7 +293,8 @@ func (c *Core) stage(part *partition, s *produceSub, p *producePart, v batch.Vie
 	}
 	n := uint64(v.Count())
 	part.messagesIn += n
-	part.bytesIn += uint64(len(v))
+	part.topic.traffic.MessagesIn += n
+	part.topic.traffic.BytesIn += uint64(len(v))
 	c.stats.MessagesIn += n
 	c.stats.BytesIn += uint64(len(v))
 	c.awaitPart(part, s, p, v.NextOffset())

@@ -60,8 +60,8 @@ type moveOut struct {
 
 // moveCounts are figures that go with a partition, and what its leader knows of the other replicas.
 type moveCounts struct {
-	messagesIn, bytesIn, bytesOut uint64
-	leader                        replication.Leader
+	messagesIn uint64
+	leader     replication.Leader
 }
 
 // requestMove begins a move; on core 0. done runs there when it is over.
@@ -241,7 +241,7 @@ func (c *Core) handOver(out *moveOut) {
 	t := &c.topics
 	t.parts[part.Log.User] = nil
 	t.free = append(t.free, part.Log.User)
-	counts := moveCounts{part.messagesIn, part.bytesIn, part.bytesOut, part.Leader}
+	counts := moveCounts{part.messagesIn, part.Leader}
 	c.reads.wake(c, part)
 	if co != nil {
 		co.Leave(part.tp.Partition, false)
@@ -264,8 +264,7 @@ func (c *Core) acceptPartition(handoff *segment.Handoff, counts moveCounts, done
 		lc := logConfig(top.meta.Name, top.cfg)
 		c.shard.Import(handoff, lc)
 		p := c.newPartition(top, handoff.TP, lc)
-		p.Leader = counts.leader
-		p.messagesIn, p.bytesIn, p.bytesOut = counts.messagesIn, counts.bytesIn, counts.bytesOut
+		p.Leader, p.messagesIn = counts.leader, counts.messagesIn
 		own := &top.parts[handoff.TP.Partition]
 		own.core, own.part, own.migrating = c.id, p, true
 		c.assign(p)

@@ -340,7 +340,7 @@ func (b *readTable) unpin(c *Core, s *readSub) {
 			c.stats.BytesOut += uint64(r.bytes)
 		}
 		if r.sent && r.part != nil {
-			r.part.bytesOut += uint64(r.bytes)
+			r.part.topic.traffic.BytesOut += uint64(r.bytes)
 			c.stats.MessagesOut += r.part.Log.RecordsIn(r.bytes)
 		}
 		r.sent = false

@@ -188,7 +188,7 @@ func (s *sharePart) acquire(c *Core, r *shareRead, from int64, exts []segment.Ex
 	}
 	r.extents, r.core = b.hold(exts, r.given), c.id
 	bytes := uint64(c.reads.pin(r.extents))
-	s.part.bytesOut += bytes
+	s.part.topic.traffic.BytesOut += bytes
 	c.stats.BytesOut += bytes
 	return false
 }

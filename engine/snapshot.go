@@ -74,14 +74,17 @@ func (b *Broker) Snapshot() (*status.Snapshot, error) {
 		groups []status.Group
 		txns   status.Transactions
 		shares map[string][]status.GroupOffset
+		topics map[string]status.Traffic
 	}
 	answers, err := ask(b, func(c *Core) answer {
-		return answer{c.figures(), c.partitionFigures(), c.groupFigures(), c.txnFigures(), c.shareOffsets()}
+		return answer{c.figures(), c.partitionFigures(), c.groupFigures(), c.txnFigures(), c.shareOffsets(),
+			c.traffic()}
 	}, func(a *answer) { b.threadFigures(&a.core) })
 	if err != nil {
 		return nil, err
 	}
-	s := &status.Snapshot{Broker: b.figures()}
+	s := &status.Snapshot{Broker: b.figures(), Topics: map[string]status.Traffic{}}
+	shares := map[string][]status.GroupOffset{}
 	for i := range answers {
 		s.Cores = append(s.Cores, answers[i].core)
 		if len(s.Partitions) == 0 {
@@ -91,18 +94,16 @@ func (b *Broker) Snapshot() (*status.Snapshot, error) {
 		}
 		s.Groups = append(s.Groups, answers[i].groups...)
 		s.Transactions.Add(&answers[i].txns)
+		for name, offsets := range answers[i].shares {
+			shares[name] = append(shares[name], offsets...)
+		}
+		for name, t := range answers[i].topics {
+			s.Topics[name] = s.Topics[name].Plus(t)
+		}
 	}
 	slices.SortFunc(s.Cores, func(a, b status.Core) int { return a.Index - b.Index })
 	slices.SortFunc(s.Groups, func(a, b status.Group) int { return cmp.Compare(a.Name, b.Name) })
-	for i := range s.Groups {
-		g := &s.Groups[i]
-		for j := range answers {
-			g.Offsets = append(g.Offsets, answers[j].shares[g.Name]...)
-		}
-		slices.SortFunc(g.Offsets, func(a, b status.GroupOffset) int {
-			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-		})
-	}
+	joinShares(s, shares)
 	b.fillLag(s)
 	return s, nil
 }
@@ -215,8 +216,7 @@ func (c *Core) partitionFigures() []status.Partition {
 			Topic: p.topic.meta.Name, Partition: p.tp.Partition, Internal: p.topic.meta.Internal,
 			Core: c.id, Leader: meta.Leader, Epoch: p.epoch, Replicas: len(meta.Replicas),
 			InSync: len(meta.ISR), Start: m.Start, Stable: m.LastStable, High: m.High, End: m.End,
-			Bytes: p.Log.Bytes(), MessagesIn: p.messagesIn, BytesIn: p.bytesIn, BytesOut: p.bytesOut,
-			Behind: !slices.Contains(meta.ISR, c.cfg.NodeID),
+			Bytes: p.Log.Bytes(), MessagesIn: p.messagesIn, Behind: !slices.Contains(meta.ISR, c.cfg.NodeID),
 		})
 		if f := &list[len(list)-1]; p.Leads() {
 			records, since := p.Leader.Lag(c.now.Mono, m.End)
@@ -225,6 +225,16 @@ func (c *Core) partitionFigures() []status.Partition {
 		}
 	}
 	return list
+}
+
+func (c *Core) traffic() map[string]status.Traffic {
+	all := make(map[string]status.Traffic)
+	for name, top := range c.topics.byName {
+		if top.traffic != (status.Traffic{}) {
+			all[name] = top.traffic
+		}
+	}
+	return all
 }
 
 func (c *Core) txnFigures() status.Transactions {
@@ -247,12 +257,12 @@ func byName(a, b status.Partition) int {
 func (b *Broker) fillLag(s *status.Snapshot) {
 	slices.SortFunc(s.Partitions, byName)
 	asks := make([][]lagAsk, len(b.cores))
-	for i := range s.Groups {
-		for j := range s.Groups[i].Offsets {
-			o := &s.Groups[i].Offsets[j]
+	for _, g := range slices.Concat(s.Groups, s.Shares) {
+		for j := range g.Offsets {
+			o := &g.Offsets[j]
 			at, here := slices.BinarySearchFunc(s.Partitions, status.Partition{Topic: o.Topic, Partition: o.Partition},
 				byName)
-			if !here || s.Partitions[at].Behind {
+			if !here || s.Partitions[at].Behind || o.Committed < 0 {
 				continue
 			}
 			p := &s.Partitions[at]

@@ -1,10 +1,14 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
+	"millrace/engine/group/record"
+	shares "millrace/engine/group/share"
 	"millrace/engine/share/state"
 	"millrace/internal/admin/status"
 	"millrace/protocol"
@@ -67,6 +71,9 @@ func (c *Core) groupFigures() []status.Group {
 			Members: members, Rebalances: c.groups.rules.Rebalances(g.Group),
 		}
 		byName[g.Group] = &groups[i]
+		if m, _ := c.groups.rules.Members(shares.Name, g.Group); m != nil {
+			groups[i].Offsets = unknownOffsets(m.(*shares.Group).Initialized())
+		}
 	}
 	counts := make(map[string]int, len(listed)) // lists that grow would leave twice their size as garbage
 	c.groups.rules.Each(func(group, _ string, _ int32, _, _ int64) { counts[group]++ })
@@ -94,4 +101,33 @@ func (c *Core) shareOffsets() map[string][]status.GroupOffset {
 		}
 	})
 	return all
+}
+
+func unknownOffsets(topics []record.Named) (list []status.GroupOffset) {
+	for _, t := range topics {
+		for _, n := range t.Partitions {
+			list = append(list, status.GroupOffset{Topic: t.Name, Partition: n, Committed: -1, Lag: -1, LagTime: -1})
+		}
+	}
+	return list
+}
+
+// joinShares gives share groups the offsets that are known here, and sorts those of all groups.
+func joinShares(s *status.Snapshot, known map[string][]status.GroupOffset) {
+	byPlace := func(a, b status.GroupOffset) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	}
+	for i := range s.Groups {
+		g := &s.Groups[i]
+		g.Offsets = append(g.Offsets, known[g.Name]...)
+		slices.SortFunc(g.Offsets, func(a, b status.GroupOffset) int {
+			return cmp.Or(byPlace(a, b), cmp.Compare(b.Committed, a.Committed))
+		})
+		g.Offsets = slices.CompactFunc(g.Offsets, func(a, b status.GroupOffset) bool { return byPlace(a, b) == 0 })
+		delete(known, g.Name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(known)) {
+		slices.SortFunc(known[name], byPlace)
+		s.Shares = append(s.Shares, status.Group{Name: name, Offsets: known[name]})
+	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"millrace/engine/coord"
 	"millrace/engine/replica"
+	"millrace/internal/admin/status"
 	"millrace/protocol"
 	"millrace/raftmeta"
 	"millrace/raftmeta/configdef"
@@ -17,6 +18,8 @@ type topic struct {
 	cfg    *configdef.TopicConfig
 	policy raftmeta.Policy
 	parts  []owner
+
+	traffic status.Traffic // on this core: it stays when partitions go
 }
 
 // owner says which core has a partition.
@@ -43,7 +46,7 @@ type partition struct {
 	commits    commitQueue
 	shares     map[string]*sharePart // by group
 
-	messagesIn, bytesIn, bytesOut uint64
+	messagesIn uint64
 }
 
 // has says whether the topic is there and has a partition of this number.

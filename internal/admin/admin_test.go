@@ -57,6 +57,7 @@ func sample() *fakeSource {
 		{Topic: "t", Leader: 1, Replicas: 1, InSync: 1, Start: 2, High: 12, Bytes: 100, MessagesIn: 10},
 		{Topic: "t", Partition: 1, Leader: 1, Replicas: 1, InSync: 1, Start: 3, High: 13, Bytes: 100, MessagesIn: 10},
 	}
+	f.snap.Topics = map[string]status.Traffic{"t": {MessagesIn: 20}}
 	f.snap.Groups = []status.Group{{Name: "g", State: "Stable", Members: 2, Offsets: []status.GroupOffset{
 		{Topic: "t", Committed: 2, Lag: 10, LagTime: 1.5}, {Topic: "t", Partition: 1, Committed: 13, LagTime: -1, Age: 90},
 	}}}

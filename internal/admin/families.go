@@ -130,8 +130,8 @@ func lags(e *emitter, all []status.Group) family {
 }
 
 // topics are each topic's sums, internal topics last.
-func topics(e *emitter, parts []status.Partition) family {
-	list := topicTotals(parts)
+func topics(e *emitter, s *status.Snapshot) family {
+	list := topicTotals(s)
 	f := family{name: "topics", items: len(list)}
 	add := func(typ prometheus.ValueType, name, help string, value func(t *topic) float64) {
 		f.series = append(f.series, func(i int) {
@@ -139,9 +139,9 @@ func topics(e *emitter, parts []status.Partition) family {
 		})
 	}
 	gauge, counter := prometheus.GaugeValue, prometheus.CounterValue
-	messages := func(t *topic) float64 { return float64(t.messagesIn) }
-	in := func(t *topic) float64 { return float64(t.bytesIn) }
-	out := func(t *topic) float64 { return float64(t.bytesOut) }
+	messages := func(t *topic) float64 { return float64(t.MessagesIn) }
+	in := func(t *topic) float64 { return float64(t.BytesIn) }
+	out := func(t *topic) float64 { return float64(t.BytesOut) }
 	add(counter, "millrace_topic_messages_in_total", "Records appended.", messages)
 	add(counter, "millrace_topic_bytes_in_total", "Bytes appended.", in)
 	add(counter, "millrace_topic_bytes_out_total", "Bytes sent to consumers.", out)

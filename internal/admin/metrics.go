@@ -2,6 +2,7 @@ package admin
 
 import (
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -53,8 +54,8 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	e.tls(snap.TLS)
 	e.transactions(&snap.Transactions)
 	e.gauge("millrace_groups", "Consumer groups.", float64(len(snap.Groups)))
-	for _, f := range []family{lags(e, snap.Groups), groups(e, snap.Groups), topics(e, snap.Partitions),
-		partitions(e, snap.Partitions)} {
+	for _, f := range []family{lags(e, slices.Concat(snap.Groups, snap.Shares)), groups(e, snap.Groups),
+		topics(e, snap), partitions(e, snap.Partitions)} {
 		c.leftOut(e, f.name, e.show(&f))
 	}
 }

@@ -166,10 +166,10 @@ func (o *Observer) takeCensus() (*Census, error) {
 		c.Over = c.At.Sub(o.census.At)
 	}
 	size, counted := len(s.Partitions), make(map[string]topic)
-	for _, t := range topicTotals(s.Partitions) {
+	for _, t := range topicTotals(s) {
 		load, old := status.TopicLoad{Name: t.name, Bytes: t.bytes}, o.counted[t.name]
-		load.MessagesIn = rate(t.messagesIn, old.messagesIn, c.Over)
-		load.BytesIn, load.BytesOut = rate(t.bytesIn, old.bytesIn, c.Over), rate(t.bytesOut, old.bytesOut, c.Over)
+		load.MessagesIn = rate(t.MessagesIn, old.MessagesIn, c.Over)
+		load.BytesIn, load.BytesOut = rate(t.BytesIn, old.BytesIn, c.Over), rate(t.BytesOut, old.BytesOut, c.Over)
 		c.Topics, counted[t.name] = append(c.Topics, load), t
 	}
 	c.Elsewhere = make(map[string][]status.GroupOffset)
@@ -180,7 +180,6 @@ func (o *Observer) takeCensus() (*Census, error) {
 				c.Elsewhere[g.Name] = append(c.Elsewhere[g.Name], at)
 			}
 		}
-		lag.Partial = lag.Partial || g.Type == "share" && s.Broker.Brokers > 1 // its states are on any broker
 		c.Groups, size = append(c.Groups, lag), size+len(g.Offsets)
 	}
 	slices.SortStableFunc(c.Groups, status.WorstFirst)

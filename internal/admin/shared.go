@@ -88,25 +88,25 @@ func apiTotals(cores []status.Core) map[int]*status.API {
 
 // topic is one topic's partitions added up.
 type topic struct {
-	internal                      bool
-	name                          string
-	partitions, underReplicated   int
-	start, high, bytes            int64
-	unstable                      int64 // records behind the last stable offset, in the partition that has most
-	messagesIn, bytesIn, bytesOut uint64
+	internal                    bool
+	name                        string
+	partitions, underReplicated int
+	start, high, bytes          int64
+	unstable                    int64 // records behind the last stable offset, in the partition that has most
+	status.Traffic
 }
 
 // topicTotals has internal topics last.
-func topicTotals(parts []status.Partition) []topic {
+func topicTotals(s *status.Snapshot) []topic {
 	var out []topic
 	index := make(map[string]int)
-	for i := range parts {
-		p := &parts[i]
+	for i := range s.Partitions {
+		p := &s.Partitions[i]
 		at, ok := index[p.Topic]
 		if !ok {
 			at = len(out)
 			index[p.Topic] = at
-			out = append(out, topic{name: p.Topic, internal: p.Internal})
+			out = append(out, topic{name: p.Topic, internal: p.Internal, Traffic: s.Topics[p.Topic]})
 		}
 		t := &out[at]
 		t.partitions++
@@ -117,9 +117,6 @@ func topicTotals(parts []status.Partition) []topic {
 		t.high += p.High
 		t.bytes += p.Bytes
 		t.unstable = max(t.unstable, p.High-p.Stable)
-		t.messagesIn += p.MessagesIn
-		t.bytesIn += p.BytesIn
-		t.bytesOut += p.BytesOut
 	}
 	slices.SortStableFunc(out, func(a, b topic) int { return internalLast(a.internal, b.internal) })
 	return out

@@ -23,6 +23,8 @@ type Snapshot struct {
 	Cores      []Core
 	Partitions []Partition // sorted by topic, then partition
 	Groups     []Group     // sorted by name
+	Shares     []Group     // share groups of other brokers: the offsets that this one keeps
+	Topics     map[string]Traffic
 
 	Transactions Transactions
 	TLS          []TLS
@@ -252,8 +254,14 @@ type Partition struct {
 	ReplicaLagTime              float64 // seconds
 
 	MessagesIn uint64
-	BytesIn    uint64
-	BytesOut   uint64
+}
+
+// Traffic is what producers have appended to a topic on this broker, and consumers have been sent.
+type Traffic struct{ MessagesIn, BytesIn, BytesOut uint64 }
+
+// Plus is the sum of two.
+func (t Traffic) Plus(o Traffic) Traffic {
+	return Traffic{t.MessagesIn + o.MessagesIn, t.BytesIn + o.BytesIn, t.BytesOut + o.BytesOut}
 }
 
 // Group is one consumer group.
