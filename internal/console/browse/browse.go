@@ -10,6 +10,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -71,7 +72,8 @@ func (s *Scan) Run(ctx context.Context, client []kgo.Opt) error {
 	spans = slices.DeleteFunc(spans, func(p cli.Span) bool {
 		return p.Leader >= 0 && max(p.From, s.next[p.Partition]) >= p.End
 	})
-	older := false
+	older, failed := false, 0
+	var why string // of the first that failed
 	for i, p := range spans {
 		p.From = max(p.From, s.next[p.Partition])
 		if first := p.End - int64(max(searched/len(spans), 1)); s.From == "" && s.Match != nil && first > p.From {
@@ -85,12 +87,17 @@ func (s *Scan) Run(ctx context.Context, client []kgo.Opt) error {
 				"choose a partition, or where to begin.", i, len(spans))
 			break
 		} else if err != nil {
-			s.Stopped = fmt.Sprintf("Partition %d is left out: %v.", p.Partition, err)
+			why = cmp.Or(why, fmt.Sprintf("Partition %d is left out: %v. ", p.Partition, err))
+			failed++
 		}
 	}
 	if s.trim(); older && len(s.Records) < s.Most && s.Stopped == "" { // compacted, for example
 		s.Stopped = "Only the newest offsets were read: say from where to read older ones."
 	}
+	if failed > 1 {
+		why += fmt.Sprintf("In all, %d are. ", failed)
+	}
+	s.Stopped = strings.TrimSpace(why + s.Stopped)
 	return nil
 }
 
