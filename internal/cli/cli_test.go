@@ -197,7 +197,7 @@ func TestTargetStaysInsideTheLog(t *testing.T) {
 }
 
 func TestParsePlaces(t *testing.T) {
-	got, err := parsePlaces([]string{"a", "b:1,2", "b:4"})
+	got, err := parsePlaces([]string{"a:0", "a", "a:1", "b:1,2,2", "b:4,1"})
 	if err != nil || len(got) != 2 || len(got["a"]) != 0 || len(got["b"]) != 3 || got["b"][2] != 4 {
 		t.Errorf("%v %v", got, err)
 	}

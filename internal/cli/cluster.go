@@ -4,9 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"slices"
 	"sort"
+	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -60,8 +65,8 @@ func clusterHealth(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "Say whether every partition has a leader and all its replicas",
-		Long: "Say whether the cluster has a controller and every partition a leader and all its replicas.\n" +
-			"Exit code 1 when not.",
+		Long: "Say whether the cluster has a controller and every partition a leader that serves it and all its\n" +
+			"replicas. Exit code 1 when not.",
 	}
 	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
 		m, err := a.metadata(ctx, nil, true)
@@ -76,6 +81,7 @@ func clusterHealth(a *App) *cobra.Command {
 			Partitions      int      `json:"partitions"`
 			Leaderless      []string `json:"leaderless"`
 			UnderReplicated []string `json:"under_replicated"`
+			SetAside        []string `json:"set_aside"`
 		}
 		v := answer{
 			Controller: m.ControllerID, Brokers: len(m.Brokers), Topics: len(m.Topics),
@@ -97,18 +103,69 @@ func clusterHealth(a *App) *cobra.Command {
 		if a.quorumLost(ctx) {
 			v.Controller = -1
 		}
-		v.Healthy = v.Controller >= 0 && len(v.Leaderless) == 0 && len(v.UnderReplicated) == 0
-		t := NewTable("", "HEALTHY", "CONTROLLER", "BROKERS", "TOPICS", "PARTITIONS", "LEADERLESS", "UNDER-REPLICATED")
-		t.Row(v.Healthy, v.Controller, v.Brokers, v.Topics, v.Partitions, len(v.Leaderless), len(v.UnderReplicated))
+		v.SetAside = a.setAside(ctx, m, cmd.ErrOrStderr())
+		v.Healthy = v.Controller >= 0 && len(v.Leaderless)+len(v.UnderReplicated)+len(v.SetAside) == 0
+		t := NewTable("", "HEALTHY", "CONTROLLER", "BROKERS", "TOPICS", "PARTITIONS", "LEADERLESS", "UNDER-REPLICATED",
+			"SET-ASIDE")
+		t.Row(v.Healthy, v.Controller, v.Brokers, v.Topics, v.Partitions, len(v.Leaderless), len(v.UnderReplicated),
+			len(v.SetAside))
 		if err := a.Show(v, t); err != nil {
 			return err
 		}
 		if !v.Healthy {
-			return Failed("not healthy: controller %d, leaderless %v, under-replicated %v", v.Controller, v.Leaderless,
-				v.UnderReplicated)
+			return Failed("not healthy: controller %d, leaderless %v, under-replicated %v, set aside %v", v.Controller,
+				v.Leaderless, v.UnderReplicated, v.SetAside)
 		}
 		return nil
 	})
+}
+
+// leadersWait is how long health waits for leaders: what they advertise may be out of reach.
+const leadersWait = 3 * time.Second
+
+// setAside names the partitions whose leaders cannot use their files: the metadata of those looks whole.
+func (a *App) setAside(ctx context.Context, m *kmsg.MetadataResponse, warnings io.Writer) []string {
+	led := map[int32]map[string][]int32{}
+	for i := range m.Topics {
+		name := deref(m.Topics[i].Topic)
+		for _, p := range m.Topics[i].Partitions {
+			if led[p.Leader] == nil {
+				led[p.Leader] = map[string][]int32{}
+			}
+			led[p.Leader][name] = append(led[p.Leader][name], p.Partition)
+		}
+	}
+	delete(led, -1)
+	aside := []string{}
+	cl, err := a.client(ctx)
+	if err != nil {
+		return aside // nor was a controller found
+	}
+	ctx, cancel := context.WithTimeout(ctx, leadersWait)
+	defer cancel()
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for id, places := range led {
+		wg.Go(func() {
+			resp, err := offsetsRequest(places, earliest).RequestWith(ctx, cl.Broker(int(id)))
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				fmt.Fprintf(warnings, "broker %d did not say whether it has set partitions aside: %s\n", id, why(err))
+				return
+			}
+			for _, t := range resp.Topics {
+				for _, p := range t.Partitions {
+					if p.ErrorCode == kerr.KafkaStorageError.Code {
+						aside = append(aside, fmt.Sprintf("%s/%d", t.Topic, p.Partition))
+					}
+				}
+			}
+		})
+	}
+	wg.Wait()
+	slices.Sort(aside)
+	return aside
 }
 
 type logDirRow struct {

@@ -82,13 +82,21 @@ func groupDelete(a *App) *cobra.Command {
 	return a.Verb(cmd, func(ctx context.Context, args []string) error {
 		req := kmsg.NewPtrDeleteGroupsRequest()
 		req.Groups = args
-		resp, err := Ask[*kmsg.DeleteGroupsResponse](ctx, a, req)
+		shards, err := a.sharded(ctx, req)
 		if err != nil {
 			return err
 		}
 		var rows []Status
-		for _, g := range resp.Groups {
-			rows = append(rows, Coded(g.Group, g.ErrorCode, nil))
+		for _, s := range shards { // what one coordinator did stands when another has failed
+			if s.Err != nil {
+				for _, group := range s.Req.(*kmsg.DeleteGroupsRequest).Groups {
+					rows = append(rows, unanswered(group, s))
+				}
+				continue
+			}
+			for _, g := range s.Resp.(*kmsg.DeleteGroupsResponse).Groups {
+				rows = append(rows, Coded(g.Group, g.ErrorCode, nil))
+			}
 		}
 		return a.Statuses("GROUP", rows)
 	})

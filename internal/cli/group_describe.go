@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sort"
 	"strings"
 
@@ -18,6 +19,7 @@ type groupDetail struct {
 	Balancer    string   `json:"balancer"`
 	Members     int      `json:"members"`
 	TotalLag    int64    `json:"total_lag"`
+	UnknownLags int      `json:"unknown_lags,omitempty"` // partitions that the total leaves out
 	Offsets     []lagRow `json:"offsets"`
 }
 
@@ -27,7 +29,7 @@ type lagRow struct {
 	Current   *int64 `json:"current_offset"` // null: no commit
 	Start     int64  `json:"log_start_offset"`
 	End       int64  `json:"log_end_offset"`
-	Lag       *int64 `json:"lag"` // null: end unknown
+	Lag       *int64 `json:"lag"` // null: not known
 	Member    string `json:"member_id,omitempty"`
 	Instance  string `json:"instance_id,omitempty"`
 	Client    string `json:"client_id,omitempty"`
@@ -70,7 +72,11 @@ func groupDescribe(a *App) *cobra.Command {
 
 func groupTables(d *groupDetail, summary bool) []*Table {
 	head := NewTable("", "GROUP", "COORDINATOR", "STATE", "BALANCER", "MEMBERS", "TOTAL-LAG")
-	head.Row(d.Group, numberOrDash(d.Coordinator), d.State, orDash(d.Balancer), d.Members, d.TotalLag)
+	total := fmt.Sprint(d.TotalLag)
+	if d.UnknownLags > 0 {
+		total = ">=" + total
+	}
+	head.Row(d.Group, numberOrDash(d.Coordinator), d.State, orDash(d.Balancer), d.Members, total)
 	if summary {
 		return []*Table{head}
 	}
@@ -120,16 +126,7 @@ func (a *App) groupDetail(ctx context.Context, group string) (*groupDetail, erro
 	if g.state == dead && len(commits) == 0 {
 		return nil, Failed("group %s does not exist", group)
 	}
-	owners := g.owners
-	places := make(map[string][]int32)
-	for at := range commits {
-		places[at.topic] = append(places[at.topic], at.partition)
-	}
-	for at := range owners {
-		if _, known := commits[at]; !known {
-			places[at.topic] = append(places[at.topic], at.partition)
-		}
-	}
+	places := byTopic(maps.Keys(commits), maps.Keys(lags), maps.Keys(g.owners))
 	start, end, err := a.extents(ctx, places)
 	if err != nil {
 		return nil, err
@@ -141,12 +138,16 @@ func (a *App) groupDetail(ctx context.Context, group string) (*groupDetail, erro
 	for topic, parts := range places {
 		for _, p := range parts {
 			at := place{topic, p}
-			r := lagOf(at, commits, start[at], end[at], owners[at].short())
+			r := lagOf(at, commits, start[at], end[at], g.owners[at].short())
 			if lag, told := lags[at]; told && lag >= 0 {
 				r.Lag = &lag
+			} else if g.shared && r.Current == nil { // it may begin anywhere
+				r.Lag = nil
 			}
 			if r.Lag != nil {
 				d.TotalLag += *r.Lag
+			} else {
+				d.UnknownLags++
 			}
 			d.Offsets = append(d.Offsets, r)
 		}

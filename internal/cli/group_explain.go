@@ -135,6 +135,9 @@ func lagging(s *figures.GroupState) []string {
 	for _, m := range s.Behind[:min(len(s.Behind), 10)] {
 		lines = append(lines, "That partition is read by "+who(m)+".")
 	}
+	if unknown > 0 {
+		lines = append(lines, "The lag of "+count(unknown, "other partition")+" is not known here.")
+	}
 	return append(lines, why)
 }
 

@@ -32,7 +32,7 @@ func (a *App) describeGroup(ctx context.Context, group string) (*groupView, erro
 		return &groupView{state: g.State, balancer: g.Protocol, members: len(g.Members), owners: assigned(g)},
 			Refused("group "+group, g.ErrorCode, g.ErrorMessage)
 	}
-	listed, err := Ask[*kmsg.ListGroupsResponse](ctx, a, kmsg.NewPtrListGroupsRequest())
+	listed, err := a.groupsBeside(ctx, group)
 	if err != nil {
 		return nil, err
 	}
@@ -49,6 +49,21 @@ func (a *App) describeGroup(ctx context.Context, group string) (*groupView, erro
 		}
 	}
 	return v, Refused("group "+group, listed.ErrorCode, nil) // a list that is not whole does not say that it is dead
+}
+
+// groupsBeside lists the groups at the coordinator of one: other brokers may be down.
+func (a *App) groupsBeside(ctx context.Context, group string) (*kmsg.ListGroupsResponse, error) {
+	req := kmsg.NewPtrListGroupsRequest()
+	if id := a.coordinator(ctx, group); id != nil {
+		cl, err := a.client(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if resp, err := req.RequestWith(ctx, cl.Broker(int(*id))); err == nil {
+			return resp, nil
+		}
+	}
+	return Ask[*kmsg.ListGroupsResponse](ctx, a, req)
 }
 
 func (v *groupView) give(o owner, topic string, partitions []int32) {
@@ -117,7 +132,7 @@ func (v *groupView) streams(ctx context.Context, a *App, group string) error {
 }
 
 // positions are a group's commits. Of a share group they are its start offsets; it may be done with records
-// behind those, so its lags are the broker's.
+// behind those, so its lags are the broker's, −1 where that does not know.
 func (a *App) positions(ctx context.Context, group string, v *groupView) (at, lags map[place]int64, err error) {
 	if !v.shared {
 		at, err = a.committed(ctx, group)
@@ -132,8 +147,9 @@ func (a *App) positions(ctx context.Context, group string, v *groupView) (at, la
 	at, lags = map[place]int64{}, map[place]int64{}
 	for _, t := range g.Topics {
 		for _, p := range t.Partitions {
-			if p.ErrorCode == 0 && p.StartOffset >= 0 {
-				at[place{t.Topic, p.Partition}], lags[place{t.Topic, p.Partition}] = p.StartOffset, p.Lag
+			where := place{t.Topic, p.Partition}
+			if lags[where] = -1; p.ErrorCode == 0 && p.StartOffset >= 0 {
+				at[where], lags[where] = p.StartOffset, p.Lag
 			}
 		}
 	}

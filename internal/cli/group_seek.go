@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -74,25 +75,30 @@ func parseTarget(s string, now time.Time) (target, error) {
 	return target{}, Usage("--to %q: want earliest, latest, N, +N, -N or @TIME", s)
 }
 
-// parsePlaces reads TOPIC and TOPIC:P,P arguments.
+// parsePlaces reads TOPIC and TOPIC:P,P arguments; a topic without partitions means all.
 func parsePlaces(args []string) (map[string][]int32, error) {
-	out := make(map[string][]int32)
+	var named []place
+	var whole []string
 	for _, arg := range args {
 		topic, list, some := strings.Cut(arg, ":")
 		if topic == "" {
 			return nil, Usage("--topic %q: want TOPIC or TOPIC:PARTITION,...", arg)
 		}
-		out[topic] = append(out[topic], []int32{}...)
-		for _, s := range strings.Split(list, ",") {
-			if !some {
-				break
-			}
+		if !some {
+			whole = append(whole, topic)
+			continue
+		}
+		for s := range strings.SplitSeq(list, ",") {
 			p, err := strconv.ParseInt(s, 10, 32)
 			if err != nil || p < 0 {
 				return nil, Usage("--topic %q: %q is no partition", arg, s)
 			}
-			out[topic] = append(out[topic], int32(p))
+			named = append(named, place{topic, int32(p)})
 		}
+	}
+	out := byTopic(slices.Values(named))
+	for _, topic := range whole {
+		out[topic] = nil
 	}
 	return out, nil
 }

@@ -4,10 +4,13 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"maps"
+	"slices"
 	"sort"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -244,16 +247,35 @@ func topicTrim(a *App) *cobra.Command {
 			}
 			req.Topics = append(req.Topics, t)
 		}
-		resp, err := Ask[*kmsg.DeleteRecordsResponse](ctx, a, req)
+		shards, err := a.sharded(ctx, req)
 		if err != nil {
 			return err
 		}
-		var rows []Status
-		for _, t := range resp.Topics {
+		return a.Statuses("PARTITION", trimmed(args[0], shards))
+	})
+}
+
+// trimmed says of each partition of a topic what became of it: what one broker did stands when another has failed.
+func trimmed(topic string, shards []kgo.ResponseShard) (rows []Status) {
+	of := map[int32]Status{}
+	name := func(p int32) string { return fmt.Sprintf("%s/%d", topic, p) }
+	for _, s := range shards {
+		if s.Err != nil {
+			for _, t := range s.Req.(*kmsg.DeleteRecordsRequest).Topics {
+				for _, p := range t.Partitions {
+					of[p.Partition] = unanswered(name(p.Partition), s)
+				}
+			}
+			continue
+		}
+		for _, t := range s.Resp.(*kmsg.DeleteRecordsResponse).Topics {
 			for _, p := range t.Partitions {
-				rows = append(rows, Coded(fmt.Sprintf("%s/%d", t.Topic, p.Partition), p.ErrorCode, nil))
+				of[p.Partition] = Coded(name(p.Partition), p.ErrorCode, nil)
 			}
 		}
-		return a.Statuses("PARTITION", rows)
-	})
+	}
+	for _, p := range slices.Sorted(maps.Keys(of)) {
+		rows = append(rows, of[p])
+	}
+	return rows
 }

@@ -3,8 +3,9 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"iter"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -183,14 +184,9 @@ func (a *App) offsets(ctx context.Context, places map[string][]int32, ts int64) 
 	return a.listOffsets(ctx, places, ts, false)
 }
 
-// listOffsets is offsets, as readers of everything or of committed records see them.
-func (a *App) listOffsets(ctx context.Context, places map[string][]int32, ts int64, committed bool) (
-	map[place]found, error) {
+func offsetsRequest(places map[string][]int32, ts int64) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
-	if committed {
-		req.IsolationLevel = 1
-	}
 	for topic, parts := range places {
 		t := kmsg.NewListOffsetsRequestTopic()
 		t.Topic = topic
@@ -200,6 +196,16 @@ func (a *App) listOffsets(ctx context.Context, places map[string][]int32, ts int
 			t.Partitions = append(t.Partitions, rp)
 		}
 		req.Topics = append(req.Topics, t)
+	}
+	return req
+}
+
+// listOffsets is offsets, as readers of everything or of committed records see them.
+func (a *App) listOffsets(ctx context.Context, places map[string][]int32, ts int64, committed bool) (
+	map[place]found, error) {
+	req := offsetsRequest(places, ts)
+	if committed {
+		req.IsolationLevel = 1
 	}
 	out := make(map[place]found)
 	if len(req.Topics) == 0 {
@@ -215,13 +221,12 @@ func (a *App) listOffsets(ctx context.Context, places map[string][]int32, ts int
 			}
 			continue
 		}
-		refusal, is := errors.AsType[*kerr.Error](s.Err) // by the metadata: no leader, no such topic
-		if !is {
+		if ctx.Err() != nil {
 			return nil, Failed("ListOffsets: %v", brokerFailed(s))
 		}
 		for _, t := range s.Req.(*kmsg.ListOffsetsRequest).Topics {
 			for _, p := range t.Partitions {
-				out[place{t.Topic, p.Partition}] = found{-1, -1, refusal.Code}
+				out[place{t.Topic, p.Partition}] = found{-1, -1, shardCode(s)}
 			}
 		}
 	}
@@ -259,4 +264,19 @@ func (a *App) places(ctx context.Context, want map[string][]int32) (map[string][
 		}
 	}
 	return out, nil
+}
+
+// byTopic has each of some places once, in order.
+func byTopic(sets ...iter.Seq[place]) map[string][]int32 {
+	places := make(map[string][]int32)
+	for _, set := range sets {
+		for at := range set {
+			places[at.topic] = append(places[at.topic], at.partition)
+		}
+	}
+	for topic, parts := range places {
+		slices.Sort(parts)
+		places[topic] = slices.Compact(parts)
+	}
+	return places
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sort"
 	"strings"
@@ -231,13 +232,11 @@ func txnDescribe(a *App) *cobra.Command {
 			d := txnDetail{txnRow: *r, Open: []openTxn{}}
 			tables = append(tables, txnTable(rows[i:i+1], now))
 			if len(r.places) > 0 {
-				places := make(map[string][]int32)
-				for at := range r.places {
-					places[at.topic] = append(places[at.topic], at.partition)
-				}
-				open, err := a.openTxns(ctx, places)
+				open, silent, err := a.openTxns(ctx, byTopic(maps.Keys(r.places)))
 				if err != nil {
 					return err
+				} else if silent != nil {
+					failed = append(failed, silent)
 				}
 				for _, o := range open {
 					if o.ProducerID == r.ProducerID {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -158,8 +159,8 @@ func (a *App) abortHanging(ctx context.Context, at place, start int64) error {
 	}
 	// It was open before its coordinator was asked. Only if it still is, no coordinator has it: a transaction that
 	// was just ending would be gone, and its producer might have begun another one under the same epoch.
-	again, err := a.openTxns(ctx, map[string][]int32{at.topic: {at.partition}})
-	if err != nil {
+	again, failed, err := a.openTxns(ctx, map[string][]int32{at.topic: {at.partition}})
+	if err = cmp.Or(err, failed); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(again, func(n openTxn) bool { return n.Start == start && n.ProducerID == o.ProducerID }) {
@@ -188,8 +189,8 @@ func (a *App) abortHanging(ctx context.Context, at place, start int64) error {
 // hangingAt finds the transaction that starts at an offset, and refuses one that has a coordinator.
 func (a *App) hangingAt(ctx context.Context, at place, start int64) (*openTxn, error) {
 	name := fmt.Sprintf("%s/%d", at.topic, at.partition)
-	rows, err := a.blocking(ctx, []string{fmt.Sprintf("%s:%d", at.topic, at.partition)})
-	if err != nil {
+	rows, failed, err := a.blocking(ctx, []string{fmt.Sprintf("%s:%d", at.topic, at.partition)})
+	if err = cmp.Or(err, failed); err != nil {
 		return nil, err
 	}
 	var starts []string

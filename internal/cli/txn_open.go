@@ -78,12 +78,20 @@ func txnBlocking(a *App) *cobra.Command {
 	}
 	topicFlag(cmd, &topics)
 	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
-		rows, err := a.blocking(ctx, topics)
+		rows, failed, err := a.blocking(ctx, topics)
 		if err != nil {
 			return err
 		}
-		return a.Show(rows, openTable(rows, time.Now()))
+		return a.showOpen(rows, failed)
 	})
+}
+
+// showOpen fails if some partitions did not tell: "nothing" would be no true answer.
+func (a *App) showOpen(rows []openTxn, failed error) error {
+	if len(rows) == 0 && failed != nil {
+		return failed
+	}
+	return cmp.Or(a.Show(rows, openTable(rows, time.Now())), failed)
 }
 
 func topicFlag(cmd *cobra.Command, topics *[]string) {
@@ -102,7 +110,7 @@ func txnHanging(a *App) *cobra.Command {
 	cmd.Flags().DurationVar(&idle, "idle", -1,
 		"only those idle for longer (default transaction.max.timeout.ms and 5 minutes)")
 	return a.Verb(cmd, func(ctx context.Context, _ []string) error {
-		rows, err := a.blocking(ctx, topics)
+		rows, failed, err := a.blocking(ctx, topics)
 		if err != nil {
 			return err
 		}
@@ -111,7 +119,7 @@ func txnHanging(a *App) *cobra.Command {
 		}
 		now := time.Now()
 		rows = slices.DeleteFunc(rows, func(o openTxn) bool { return o.txn != nil || o.idle(now) <= idle })
-		return a.Show(rows, openTable(rows, now))
+		return a.showOpen(rows, failed)
 	})
 }
 
@@ -140,7 +148,7 @@ func (a *App) longestTxn(ctx context.Context) time.Duration {
 }
 
 // blocking are the transactions open in the partitions that were asked for, with what their coordinators know.
-func (a *App) blocking(ctx context.Context, topics []string) ([]openTxn, error) {
+func (a *App) blocking(ctx context.Context, topics []string) (rows []openTxn, failed, err error) {
 	places, err := parsePlaces(topics)
 	if err == nil && len(places) > 0 {
 		places, err = a.places(ctx, places)
@@ -148,13 +156,13 @@ func (a *App) blocking(ctx context.Context, topics []string) ([]openTxn, error) 
 		places, err = a.everyPlace(ctx)
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	rows, err := a.openTxns(ctx, places)
+	rows, failed, err = a.openTxns(ctx, places)
 	if err != nil || len(rows) == 0 {
-		return rows, err
+		return rows, failed, err
 	}
-	return rows, a.attribute(ctx, rows)
+	return rows, failed, a.attribute(ctx, rows)
 }
 
 func (a *App) everyPlace(ctx context.Context) (map[string][]int32, error) {
@@ -197,27 +205,27 @@ func (a *App) attribute(ctx context.Context, rows []openTxn) error {
 }
 
 // openTxns are the transactions that are open in some of these partitions, the one that holds up most first.
-func (a *App) openTxns(ctx context.Context, places map[string][]int32) ([]openTxn, error) {
+// failed is of one of the partitions that did not tell.
+func (a *App) openTxns(ctx context.Context, places map[string][]int32) (rows []openTxn, failed, err error) {
 	high, err := a.offsets(ctx, places, latest)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	stable, err := a.listOffsets(ctx, places, latest, true)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	waiting := make(map[string][]int32)
 	for at, s := range stable {
 		if err := Refused(fmt.Sprint(at.topic, "/", at.partition), cmp.Or(s.code, high[at].code), nil); err != nil {
-			return nil, err // "nothing" would be no true answer
-		}
-		if s.offset < high[at].offset {
+			failed = err
+		} else if s.offset < high[at].offset {
 			waiting[at.topic] = append(waiting[at.topic], at.partition)
 		}
 	}
-	rows := []openTxn{}
+	rows = []openTxn{}
 	if len(waiting) == 0 {
-		return rows, nil
+		return rows, failed, nil
 	}
 	req := kmsg.NewPtrDescribeProducersRequest()
 	for topic, parts := range waiting {
@@ -225,15 +233,13 @@ func (a *App) openTxns(ctx context.Context, places map[string][]int32) ([]openTx
 	}
 	resp, err := Ask[*kmsg.DescribeProducersResponse](ctx, a, req)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			err := Refused(fmt.Sprintf("producers of %s/%d", t.Topic, p.Partition), p.ErrorCode, p.ErrorMessage)
-			if err != nil {
-				return nil, err
-			}
+			what := fmt.Sprintf("producers of %s/%d", t.Topic, p.Partition)
+			failed = cmp.Or(failed, Refused(what, p.ErrorCode, p.ErrorMessage))
 			at := place{t.Topic, p.Partition}
 			rows = append(rows, openIn(at, p.ActiveProducers, stable[at].offset, high[at].offset)...)
 		}
@@ -248,7 +254,7 @@ func (a *App) openTxns(ctx context.Context, places map[string][]int32) ([]openTx
 		}
 		return x.Partition < y.Partition
 	})
-	return rows, nil
+	return rows, failed, nil
 }
 
 func openIn(at place, producers []kmsg.DescribeProducersResponseTopicPartitionActiveProducer, stable, high int64) (
