@@ -15,34 +15,49 @@ type Space struct {
 }
 
 // gauge asks file systems for their space. Monitoring does so all the time, and a mount that hangs would keep the
-// thread of every question: no new one is put while one is overdue.
+// thread of every question: no new one is put while one is overdue, and the last answer stands.
 type gauge struct {
-	statfs   func(dir string, st *unix.Statfs_t) error
-	patience time.Duration
-	overdue  sync.Map // by directory
+	statfs  func(dir string, st *unix.Statfs_t) error
+	overdue sync.Map // by directory
+	last    sync.Map // Space by directory
 }
 
-var disks = gauge{statfs: unix.Statfs, patience: time.Second}
+// spaceWait is how long an answer may take; firstSpaceWait, if there is no older one.
+const spaceWait, firstSpaceWait = time.Second, 10 * time.Second
+
+var disks = gauge{statfs: unix.Statfs}
 
 func (osFS) Space(dir string) (Space, error) { return disks.space(dir) }
 
 func (g *gauge) space(dir string) (Space, error) {
-	if _, hangs := g.overdue.Load(dir); hangs {
-		return Space{}, pathError("statfs", dir, os.ErrDeadlineExceeded)
+	patience, late := spaceWait, error(nil)
+	stored, _ := g.last.Load(dir)
+	last, known := stored.(Space)
+	if !known {
+		patience, late = firstSpaceWait, pathError("statfs", dir, os.ErrDeadlineExceeded)
 	}
-	var st unix.Statfs_t
+	if _, hangs := g.overdue.Load(dir); hangs {
+		return last, late
+	}
+	var now Space
 	done := make(chan error, 1)
-	go func() { done <- g.statfs(dir, &st) }()
+	go func() {
+		var st unix.Statfs_t
+		err := g.statfs(dir, &st)
+		if now = (Space{Free: int64(st.Bavail) * st.Bsize, Total: int64(st.Blocks) * st.Bsize}); err == nil {
+			g.last.Store(dir, now)
+		}
+		done <- err
+	}()
 	select {
 	case err := <-done:
-		s := Space{Free: int64(st.Bavail) * st.Bsize, Total: int64(st.Blocks) * st.Bsize}
-		return s, pathError("statfs", dir, err)
-	case <-time.After(g.patience):
+		return now, pathError("statfs", dir, err)
+	case <-time.After(patience):
 		g.overdue.Store(dir, true)
 		go func() {
 			<-done
 			g.overdue.Delete(dir)
 		}()
-		return Space{}, pathError("statfs", dir, os.ErrDeadlineExceeded)
+		return last, late
 	}
 }

@@ -13,31 +13,36 @@ import (
 
 func TestMountThatHangsIsAskedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var asked atomic.Int32
-		back := make(chan struct{})
-		g := gauge{patience: time.Second, statfs: func(dir string, st *unix.Statfs_t) error {
-			if dir == "/hangs" {
-				asked.Add(1)
-				<-back
+		var asked atomic.Uint64
+		answer := make(chan struct{})
+		g := gauge{statfs: func(dir string, st *unix.Statfs_t) error {
+			if st.Blocks, st.Bsize = 100, 512; dir == "/hangs" {
+				st.Bavail = asked.Add(1)
+				<-answer
 			}
-			st.Bavail, st.Blocks, st.Bsize = 1, 3, 512
 			return nil
 		}}
-		begun := time.Now()
-		for range 100 {
-			if _, err := g.space("/hangs"); !errors.Is(err, os.ErrDeadlineExceeded) {
-				t.Error(err)
+		hangs := func(wait time.Duration, want Space, wantErr error) {
+			t.Helper()
+			begun, before := time.Now(), asked.Load()
+			for range 100 {
+				if s, err := g.space("/hangs"); s != want || !errors.Is(err, wantErr) {
+					t.Errorf("%v, %v", s, err)
+				}
 			}
+			if s, err := g.space("/other"); s.Total != 51200 || err != nil {
+				t.Errorf("another mount: %v, %v", s, err)
+			}
+			if took := time.Since(begun); asked.Load() != before+1 || took != wait {
+				t.Errorf("asked %d times in %v", asked.Load()-before, took)
+			}
+			answer <- struct{}{}
+			synctest.Wait()
 		}
-		if s, err := g.space("/other"); s != (Space{512, 1536}) || err != nil {
-			t.Errorf("another mount: %v, %v", s, err)
-		}
-		if took := time.Since(begun); asked.Load() != 1 || took != time.Second {
-			t.Errorf("asked %d times in %v", asked.Load(), took)
-		}
-		close(back)
-		synctest.Wait()
-		if s, err := g.space("/hangs"); s.Free != 512 || err != nil {
+		hangs(firstSpaceWait, Space{}, os.ErrDeadlineExceeded)
+		hangs(spaceWait, Space{Free: 512, Total: 51200}, nil)
+		close(answer)
+		if s, err := g.space("/hangs"); s.Free != 3*512 || err != nil {
 			t.Errorf("when it is back: %v, %v", s, err)
 		}
 	})

@@ -145,7 +145,7 @@ type FS interface {
 	WriteFile(name string, parts ...[]byte) error
 	// Lock takes an exclusive advisory lock (flock); the second taker gets ErrLocked.
 	Lock(name string) (unlock func() error, err error)
-	// Space is that of a directory's file system. It fails within a second if that does not answer.
+	// Space is that of a directory's file system. Of one that hangs it is what that said last.
 	Space(dir string) (Space, error)
 	// Pages are the first size bytes of a file, or as many as it has, as the page cache has them. still:
 	// nobody writes to it any more. Nothing is opened before the first Fill.
