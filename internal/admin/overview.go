@@ -72,7 +72,7 @@ type Observer struct {
 	disk    []diskMark
 	census  *Census
 	expires time.Time
-	counted map[string]topic // at the census
+	counted map[string]status.Traffic // at the census
 	last    *status.Overview
 }
 
@@ -165,12 +165,12 @@ func (o *Observer) takeCensus() (*Census, error) {
 	if c.Over = c.At.Sub(s.Broker.Started); o.census != nil {
 		c.Over = c.At.Sub(o.census.At)
 	}
-	size, counted := len(s.Partitions), make(map[string]topic)
+	size := len(s.Partitions)
 	for _, t := range topicTotals(s) {
 		load, old := status.TopicLoad{Name: t.name, Bytes: t.bytes}, o.counted[t.name]
 		load.MessagesIn = rate(t.MessagesIn, old.MessagesIn, c.Over)
 		load.BytesIn, load.BytesOut = rate(t.BytesIn, old.BytesIn, c.Over), rate(t.BytesOut, old.BytesOut, c.Over)
-		c.Topics, counted[t.name] = append(c.Topics, load), t
+		c.Topics = append(c.Topics, load)
 	}
 	c.Elsewhere = make(map[string][]status.GroupOffset)
 	for _, g := range s.Groups {
@@ -189,7 +189,7 @@ func (o *Observer) takeCensus() (*Census, error) {
 	if o.expires = c.At.Add(time.Second); o.census != nil && c.Over < time.Minute { // else its rates are old
 		o.expires = o.expires.Add(min(time.Duration(size)*time.Millisecond, 30*time.Second))
 	}
-	o.census, o.counted = c, counted
+	o.census, o.counted = c, s.Topics
 	return c, nil
 }
 
