@@ -84,29 +84,30 @@ type position struct {
 	Partition   int32
 	Current     *int64 `json:"current_offset"`
 	End         int64  `json:"log_end_offset"`
-	Lag         int64
+	Lag         *int64
 	Error       string
 	Member      string `json:"member_id"`
 	Client      string `json:"client_id"`
 }
 
+// lag is −1 if it is not known.
+func (p *position) lag() int64 { return *cmp.Or(p.Lag, new(int64(-1))) }
+
 // completeState gives a coordinator's account the lags of all partitions, of which it knows only those on its broker.
 func (v *visit) completeState(s *status.GroupState, all []position) {
-	all = slices.DeleteFunc(slices.Clone(all), func(p position) bool { return p.Current == nil })
+	all = slices.DeleteFunc(slices.Clone(all), func(p position) bool { return p.Current == nil && p.Lag != nil })
 	s.Offsets, s.Behind = nil, nil
 	for _, p := range all {
-		s.Offsets = append(s.Offsets,
-			status.GroupOffset{Topic: p.Topic, Partition: p.Partition, Committed: *p.Current, Lag: -1})
+		s.Offsets = append(s.Offsets, status.GroupOffset{Topic: p.Topic, Partition: p.Partition,
+			Committed: *cmp.Or(p.Current, new(int64(-1))), Lag: -1})
 	}
 	v.complete(s.Offsets)
 	most := int64(0)
 	for i, p := range all {
-		if s.Offsets[i].Lag = p.Lag; p.Lag > most {
-			if most, s.Behind = p.Lag, nil; p.Member != "" {
+		if s.Offsets[i].Lag = p.lag(); p.lag() > most {
+			if most, s.Behind = p.lag(), nil; p.Member != "" {
 				s.Behind = []status.GroupMember{{ID: p.Member, Client: p.Client, Host: p.Host}}
 			}
-		} else if p.Error != "" {
-			s.Offsets[i].Lag = -1
 		}
 	}
 }
@@ -124,7 +125,7 @@ func group(v *visit) {
 		return
 	}
 	g, ages, least := described[0], make(map[string]string), ""
-	if slices.ContainsFunc(g.Offsets, func(p position) bool { return p.Error != "" }) {
+	if slices.ContainsFunc(g.Offsets, func(p position) bool { return p.Lag == nil }) {
 		least = "≥ "
 	}
 	v.add(&block{Bare: true, Tiles: []tile{{Label: "State", Value: g.State},
@@ -144,17 +145,20 @@ func group(v *visit) {
 		}
 	}
 	v.offer(name, "delete-group")
-	slices.SortStableFunc(g.Offsets, func(a, b position) int { return cmp.Compare(b.Lag, a.Lag) })
+	slices.SortStableFunc(g.Offsets, func(a, b position) int { return cmp.Compare(b.lag(), a.lag()) })
 	var rows, members [][]cell
 	owned := make(map[string][]position)
 	for _, o := range g.Offsets {
-		at := figure("–")
+		at, lag := figure("–"), cmp.Or(o.Error, "–")
+		if o.Lag != nil {
+			lag = grouped(*o.Lag)
+		}
 		if o.Current != nil {
 			at = figure(*o.Current)
 			at.To = fmt.Sprint(named("/topic/messages", o.Topic), "&partition=", o.Partition, "&from=", *o.Current)
 		}
 		rows = append(rows, []cell{v.topicCell(o.Topic), figure(o.Partition), at, figure(o.End),
-			figure(cmp.Or(o.Error, grouped(o.Lag))), figure(cmp.Or(ages[fmt.Sprint(o.Topic, "/", o.Partition)], "–")),
+			figure(lag), figure(cmp.Or(ages[fmt.Sprint(o.Topic, "/", o.Partition)], "–")),
 			text(clip(o.Client, 80))})
 		owned[o.Member] = append(owned[o.Member], o)
 	}
