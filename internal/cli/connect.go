@@ -281,19 +281,10 @@ func brokerFailed(s kgo.ResponseShard) error {
 	return fmt.Errorf("broker %d does not answer: %s", s.Meta.NodeID, why(s.Err))
 }
 
-// shardCode is what stands for the answer to the items of a request that came to no broker, or got none.
-func shardCode(s kgo.ResponseShard) int16 {
+// unanswered is what stands for the answer to the items of a request that came to no broker, or got none.
+func unanswered(s kgo.ResponseShard) (code int16, message *string) {
 	if refusal, is := errors.AsType[*kerr.Error](s.Err); is { // by the metadata: no leader, no such topic
-		return refusal.Code
+		return refusal.Code, nil
 	}
-	return kerr.BrokerNotAvailable.Code
-}
-
-// unanswered is the status of one such item.
-func unanswered(name string, s kgo.ResponseShard) Status {
-	code := shardCode(s)
-	if code != kerr.BrokerNotAvailable.Code {
-		return Coded(name, code, nil)
-	}
-	return Coded(name, code, new(brokerFailed(s).Error()))
+	return kerr.BrokerNotAvailable.Code, new(brokerFailed(s).Error())
 }

@@ -133,7 +133,7 @@ func (c *consumption) findEnds(ctx context.Context, places map[string][]int32, f
 	}
 	c.ends = make(map[place]int64)
 	for at, e := range ends {
-		if err := Refused("end of "+at.topic, cmp.Or(e.code, byTime[at].code), nil); err != nil {
+		if err := Refused("end of "+at.topic, cmp.Or(e.code, byTime[at].code), e.message); err != nil {
 			return err
 		}
 		position, committed := commits[at]

@@ -89,8 +89,9 @@ func groupDelete(a *App) *cobra.Command {
 		var rows []Status
 		for _, s := range shards { // what one coordinator did stands when another has failed
 			if s.Err != nil {
+				code, message := unanswered(s)
 				for _, group := range s.Req.(*kmsg.DeleteGroupsRequest).Groups {
-					rows = append(rows, unanswered(group, s))
+					rows = append(rows, Coded(group, code, message))
 				}
 				continue
 			}

@@ -189,7 +189,7 @@ func (a *App) targets(
 	for topic, parts := range places {
 		for _, p := range parts {
 			pl := place{topic, p}
-			if err := Refused(topic, cmp.Or(end[pl].code, at[pl].code), nil); err != nil {
+			if err := Refused(topic, cmp.Or(end[pl].code, at[pl].code), end[pl].message); err != nil {
 				return nil, err
 			}
 			r := seekRow{Topic: topic, Partition: p, Status: ok}

@@ -261,9 +261,10 @@ func trimmed(topic string, shards []kgo.ResponseShard) (rows []Status) {
 	name := func(p int32) string { return fmt.Sprintf("%s/%d", topic, p) }
 	for _, s := range shards {
 		if s.Err != nil {
+			code, message := unanswered(s)
 			for _, t := range s.Req.(*kmsg.DeleteRecordsRequest).Topics {
 				for _, p := range t.Partitions {
-					of[p.Partition] = unanswered(name(p.Partition), s)
+					of[p.Partition] = Coded(name(p.Partition), code, message)
 				}
 			}
 			continue

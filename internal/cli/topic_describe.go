@@ -159,6 +159,7 @@ type place struct {
 type found struct {
 	offset, timestamp int64
 	code              int16
+	message           *string // why its leader did not answer
 }
 
 // The special timestamps of ListOffsets.
@@ -173,7 +174,7 @@ func (a *App) extents(ctx context.Context, places map[string][]int32) (start, en
 		end, err = a.offsets(ctx, places, latest)
 	}
 	for at, e := range end {
-		e.code = cmp.Or(e.code, start[at].code)
+		e.code, e.message = cmp.Or(e.code, start[at].code), cmp.Or(e.message, start[at].message)
 		end[at] = e
 	}
 	return start, end, err
@@ -216,7 +217,7 @@ func (a *App) listOffsets(ctx context.Context, places map[string][]int32, ts int
 		if s.Err == nil {
 			for _, t := range s.Resp.(*kmsg.ListOffsetsResponse).Topics {
 				for _, p := range t.Partitions {
-					out[place{t.Topic, p.Partition}] = found{p.Offset, p.Timestamp, p.ErrorCode}
+					out[place{t.Topic, p.Partition}] = found{p.Offset, p.Timestamp, p.ErrorCode, nil}
 				}
 			}
 			continue
@@ -224,9 +225,10 @@ func (a *App) listOffsets(ctx context.Context, places map[string][]int32, ts int
 		if ctx.Err() != nil {
 			return nil, Failed("ListOffsets: %v", brokerFailed(s))
 		}
+		code, message := unanswered(s)
 		for _, t := range s.Req.(*kmsg.ListOffsetsRequest).Topics {
 			for _, p := range t.Partitions {
-				out[place{t.Topic, p.Partition}] = found{-1, -1, shardCode(s)}
+				out[place{t.Topic, p.Partition}] = found{-1, -1, code, message}
 			}
 		}
 	}

@@ -217,7 +217,8 @@ func (a *App) openTxns(ctx context.Context, places map[string][]int32) (rows []o
 	}
 	waiting := make(map[string][]int32)
 	for at, s := range stable {
-		if err := Refused(fmt.Sprint(at.topic, "/", at.partition), cmp.Or(s.code, high[at].code), nil); err != nil {
+		name := fmt.Sprint(at.topic, "/", at.partition)
+		if err := Refused(name, cmp.Or(s.code, high[at].code), s.message); err != nil {
 			failed = err
 		} else if s.offset < high[at].offset {
 			waiting[at.topic] = append(waiting[at.topic], at.partition)

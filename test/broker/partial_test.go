@@ -116,6 +116,7 @@ func TestCommandsBesideABrokerOutOfReach(t *testing.T) {
 	p.prints(t, "cluster health", 0, "broker 3 did not say")
 	p.prints(t, "topic describe t", 0, "BROKER_NOT_AVAILABLE")
 	p.prints(t, "group describe "+group, 0, "BROKER_NOT_AVAILABLE")
+	p.prints(t, "txn blocking", 1, "broker 3 does not answer: connection refused")
 }
 
 func TestLagOfShareGroupsInACluster(t *testing.T) {
