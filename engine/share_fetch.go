@@ -233,8 +233,11 @@ func (s *shareTable) expire(c *Core) {
 	for s.parked.Next() <= c.now.Mono {
 		switch t := s.parked.Pop(); {
 		case t.reading:
-		case t.deadline > c.now.Mono && !t.orphaned():
+		case t.deadline > c.now.Mono && !t.orphaned() && t.session == nil: // it was refused one
 			t.park(c)
+		case t.deadline > c.now.Mono && !t.orphaned():
+			t.session.Review(c.now.Mono)
+			t.pass(c)
 		case t.least > 0 && !t.orphaned(): // it takes what there is
 			t.least = 0
 			t.pass(c)

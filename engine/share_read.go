@@ -184,7 +184,7 @@ func (s *sharePart) acquire(c *Core, r *shareRead, from int64, exts []segment.Ex
 	s.arm(c)
 	if len(r.given) == 0 {
 		next, ok := s.rules.Wants(s.limits(c))
-		return ok && next > from
+		return !ok || next > from // with a window that is full it will wait
 	}
 	r.extents, r.core = b.hold(exts, r.given), c.id
 	bytes := uint64(c.reads.pin(r.extents))

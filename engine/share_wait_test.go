@@ -36,8 +36,8 @@ func eachShareCrowd(t *testing.T, run func(r shareCrowd)) {
 func (r shareCrowd) produce(n int) { r.ask(r.producer, produceRequest("t", 0, records(n, "v"))) }
 
 // await sends a fetch of one record. The function says what has come of it.
-func (c *shareClient) await(minBytes int32) func() string {
-	req := c.request(60_000)
+func (c *shareClient) await(minBytes int32, parts ...int32) func() string {
+	req := c.request(60_000, parts...)
 	req.MinBytes, req.MaxRecords, req.ShareAcquireMode = minBytes, 1, 1
 	c.write(c.fd, formatter.AppendRequest(nil, req, 42))
 	return func() string {
@@ -145,4 +145,46 @@ func TestShareSessionsOfAllCores(t *testing.T) {
 	last.epoch, late.epoch = -1, 0
 	last.wants("", last.fetch())
 	late.wants("", late.fetch())
+}
+
+func (r shareCrowd) set(name, value string) {
+	r.beginToSet(kmsg.ConfigResourceTypeGroupConfig, "g", name, value)
+	r.run()
+}
+
+// Records that were aborted fill the window behind one that is in flight.
+func TestWhoHasFilledTheWindowWithNothingIsOfferedRecords(t *testing.T) {
+	eachShareCrowd(t, func(r shareCrowd) {
+		r.set("share.isolation.level", "read_committed")
+		r.produce(1)
+		a := r.members[0]
+		a.wants("0: 0-0 1", a.fetch())
+		for _, m := range r.members[1:] { // nobody else is told
+			m.epoch = -1
+			r.ask(m.fd, m.request(0))
+		}
+		p := newTxnClient(r.rig, r.producer, "x", true)
+		for range 100 {
+			r.ask(p.fd, p.request([]int32{0}, 100))
+		}
+		p.end(false)
+		b := newShareClient(r.rig, 0, "b", a.topic)
+		ofB := b.await(1, 0)
+		b.wants("waits", ofB())
+		a.acknowledge(0, 0, 0, share.Accept)
+		b.wants("0: 10001-10001 1", ofB()) // the marker
+	})
+}
+
+func TestShareFetchThatWaitsSeesOtherSettings(t *testing.T) {
+	eachShareCrowd(t, func(r shareCrowd) {
+		r.set("share.isolation.level", "read_committed")
+		p, a := newTxnClient(r.rig, r.producer, "x", true), r.members[0]
+		r.ask(p.fd, p.request([]int32{0}, 1))
+		ofA := a.await(1)
+		r.set("share.isolation.level", "read_uncommitted")
+		a.wants("waits", ofA())
+		r.elapse(orphanCheck)
+		a.wants("0: 0-0 1", ofA())
+	})
 }

@@ -164,14 +164,19 @@ func (s *Session) Turn(now clock.Instant) []*Fetched {
 	if len(s.partitions) == 0 {
 		return nil
 	}
+	s.Review(now)
+	at := int(uint32(s.epoch)) % len(s.partitions)
+	return slices.Concat(s.partitions[at:], s.partitions[:at])
+}
+
+// Review has idle partitions read again from time to time: nobody is told of records that other settings free.
+func (s *Session) Review(now clock.Instant) {
 	if now >= s.reviewAt {
 		s.reviewAt = now.Add(reviewEach)
 		for _, p := range s.partitions {
 			p.Idle = false
 		}
 	}
-	at := int(uint32(s.epoch)) % len(s.partitions)
-	return slices.Concat(s.partitions[at:], s.partitions[:at])
 }
 
 // Over says whether the session has ended, or another one has taken its place.
