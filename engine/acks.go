@@ -160,7 +160,9 @@ func (c *Core) advanced(l *segment.Log) {
 		p.cutting = false
 		c.assign(p)
 	default:
-		c.publish(p, c.replicas.Advanced(&p.Replica))
+		if c.publish(p, c.replicas.Advanced(&p.Replica)); l.Fault() != nil {
+			c.reads.wake(c, p)
+		}
 	}
 }
 

@@ -307,3 +307,29 @@ func TestFailingPartitionGivesTheLimitBack(t *testing.T) {
 		}
 	}
 }
+
+func TestFetchThatWaitsHearsOfALogSetAside(t *testing.T) {
+	r := newRigWith(t, 1, func(cfg *Config) {
+		cfg.FS = vfs.Faulty(cfg.FS, &vfs.Rule{Name: "/t-0", Calls: vfs.CallOpen, Err: syscall.EACCES})
+	})
+	r.create("t", 1)
+	r.create("other", 1)
+	by, fd, shard := r.connect(0), r.connect(0), r.cores[0].shard
+	req, filler := fetchRequest("t", 0, 1, 100_000_000), records(1, strings.Repeat("v", 100_000))
+	r.ask(by, produceRequest("t", 0, filler)) // it is in no file yet
+	r.write(fd, formatter.AppendRequest(nil, req, 42))
+	for i := 0; shard.Stats().Aside == 0; i++ {
+		if len(r.ends[fd].got) > 0 || i == 1000 {
+			t.Fatalf("the log is in service after %d s", i)
+		}
+		r.write(by, formatter.AppendRequest(nil, produceRequest("other", 0, filler), 42)) // until a checkpoint
+		r.pass(1)
+	}
+	if len(r.ends[fd].got) == 0 {
+		t.Fatal("it still waits")
+	}
+	p := r.answer(fd, req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+	if code := protocol.Code(p.ErrorCode); code != protocol.KafkaStorageError {
+		t.Error(code)
+	}
+}

@@ -88,6 +88,9 @@ func (b *readTable) readOne(c *Core, s *readSub, i, most int, first bool) {
 	r.deferred, r.there = deferredRead{}, 0
 	part := c.toRead(s, r)
 	if part == nil {
+		if r.part != nil && r.code != protocol.None {
+			b.watch(s, i, r.part) // a client may hear of a new leader before that does
+		}
 		return
 	}
 	m := part.Log.Marks()
@@ -270,13 +273,16 @@ func (b *readTable) wake(c *Core, part *partition) {
 	}
 }
 
-// grown is wake for a partition whose High has gone over so many bytes. Who needs more, or cannot read them before
-// their transaction ends, sleeps on.
+// grown is wake for a partition whose High has gone over so many bytes. Who needs more, cannot read them before
+// their transaction ends, or was refused, sleeps on.
 func (b *readTable) grown(c *Core, part *partition, was segment.Marks, bytes int) {
 	c.eachShare(part, (*sharePart).offer)
 	stable := part.Log.Marks().LastStable
 	for _, w := range slices.Backward(part.watchers) { // the last takes the place of one that ends
 		r := &w.sub.reads[w.read]
+		if r.code != protocol.None {
+			continue
+		}
 		if r.grown = true; r.stable && stable == was.LastStable && !w.sub.atEnd { // a watch vouches for High, too
 			continue
 		}
