@@ -228,14 +228,15 @@ func (t *shareFetch) resume(c *Core) bool {
 	return true
 }
 
-// expire answers the fetches that have waited long enough.
+// expire answers the fetches that have waited long enough, and all at a stop.
 func (s *shareTable) expire(c *Core) {
-	for s.parked.Next() <= c.now.Mono {
-		switch t := s.parked.Pop(); {
-		case t.reading:
-		case t.deadline > c.now.Mono && !t.orphaned() && t.session == nil: // it was refused one
+	for s.parked.Next() <= c.now.Mono || c.stopping && s.parked.Len() > 0 {
+		t := s.parked.Pop()
+		switch waits := t.deadline > c.now.Mono && !t.orphaned() && !c.stopping; {
+		case t.reading, t.read: // the end of that, or of its acknowledgements, goes on with it
+		case waits && t.session == nil: // it was refused one
 			t.park(c)
-		case t.deadline > c.now.Mono && !t.orphaned():
+		case waits:
 			t.session.Review(c.now.Mono)
 			t.pass(c)
 		case t.least > 0 && !t.orphaned(): // it takes what there is

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -186,5 +187,56 @@ func TestShareFetchThatWaitsSeesOtherSettings(t *testing.T) {
 		a.wants("waits", ofA())
 		r.elapse(orphanCheck)
 		a.wants("0: 0-0 1", ofA())
+	})
+}
+
+func TestStopAnswersShareFetchesThatWait(t *testing.T) {
+	eachShareCrowd(t, func(r shareCrowd) {
+		a, b := r.members[0], r.members[1]
+		ofA, ofB := a.await(1), b.await(10_000)
+		for _, c := range r.cores {
+			c.inbox.Post((*Core).stop)
+		}
+		r.run()
+		a.wants("", ofA())
+		b.wants("", ofB())
+	})
+}
+
+// It parks, is woken and has its records. A second pass would put others in their place.
+func TestFetchThatWaitsForItsAcknowledgementReadsNoMore(t *testing.T) {
+	eachShareCrowd(t, func(r shareCrowd) {
+		m := r.members[0]
+		r.set("share.isolation.level", "read_committed")
+		r.produce(1)
+		m.wants("0: 0-0 1", m.fetch())
+		p := newTxnClient(r.rig, r.producer, "x", true)
+		big := strings.Repeat("v", shareReadMost/2)
+		r.ask(p.fd, p.request([]int32{0}, 1))
+		for range 4 {
+			r.ask(r.producer, produceRequest("t", 0, records(1, big)))
+		}
+		req := m.request(60_000, 0)
+		req.MaxBytes = 100 << 20
+		req.Topics[0].Partitions[0].AcknowledgementBatches = []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
+			{AcknowledgeTypes: []int8{share.Accept}}}
+		r.held = true
+		r.write(m.fd, formatter.AppendRequest(nil, req, 42))
+		r.set("share.isolation.level", "read_uncommitted")
+		for _, c := range r.cores {
+			c.inbox.Post(func(c *Core) {
+				if part := c.topics.byName["t"].parts[0].part; part != nil {
+					c.reads.wake(c, part)
+				}
+			})
+		}
+		r.run()
+		r.pass(3)
+		r.release()
+		resp := r.answer(m.fd, req).(*kmsg.ShareFetchResponse)
+		if got := resp.Topics[0].Partitions[0].AcquiredRecords; len(got) != 1 {
+			t.Errorf("acquired: %+v", got)
+		}
+		r.wantsNonePinned()
 	})
 }
