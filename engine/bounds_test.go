@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -327,6 +328,23 @@ func TestMailboxOverflow(t *testing.T) {
 		if got[i] != i {
 			t.Fatalf("message %d came as %d", got[i], i)
 		}
+	}
+}
+
+// The other core may have taken what fitted, and sleep.
+func TestMessagesThatWaitedWakeTheirCore(t *testing.T) {
+	r := newRig(t, 2)
+	r.run()
+	r.cores[0].inbox.Post(func(c *Core) {
+		for range queueSlots + 7 {
+			c.call(1, func(*Core) {})
+		}
+	})
+	r.turn(0)
+	r.turn(1)
+	r.turn(0)
+	if !slices.ContainsFunc(r.outs[0].Ops, func(op netio.Op) bool { return op.Kind == netio.OpWake && op.Peer == 1 }) {
+		t.Error("the last ones came without a wake-up")
 	}
 }
 

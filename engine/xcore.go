@@ -128,8 +128,8 @@ func (l *links) wakeOthers(ops *[]netio.Op) (full bool) {
 		if q == nil {
 			continue
 		}
-		if len(q.wait) > 0 && !q.retry() {
-			l.wake[i], full = true, true
+		if len(q.wait) > 0 {
+			l.wake[i], full = true, !q.retry() || full
 		}
 		if l.wake[i] {
 			l.wake[i] = false
