@@ -159,6 +159,9 @@ func (c *Core) install(img *raftmeta.Image) {
 	c.replicas.Moved()
 	c.groups.install(c)
 	c.txns.install(c)
+	c.txns.rules.TopicsChanged(c.now, func(id protocol.TopicID) bool {
+		return before.TopicByID(id) != img.TopicByID(id)
+	})
 	c.shares.install(c)
 	c.serveHeld()
 }

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"slices"
 	"time"
 
 	"millrace/internal/clock"
@@ -98,6 +99,23 @@ func (c *Coordinator) later(t *transaction) {
 	pause := min(markerPause<<min(t.tries, 10), markerPauseMax)
 	t.tries++
 	c.arm(&t.alarm, c.now.Mono.Add(pause))
+}
+
+// TopicsChanged ends the pauses of markers in some topics: a partition may have a leader, or enough replicas, again.
+func (c *Coordinator) TopicsChanged(now clock.Now, changed func(protocol.TopicID) bool) {
+	var paused []uint64
+	for number, m := range c.markers {
+		if m.again && changed(m.ID) {
+			paused = append(paused, number)
+		}
+	}
+	slices.Sort(paused) // the same in every run
+	for _, number := range paused {
+		t := c.markers[number].of
+		c.alarms.Remove(&t.alarm.slot)
+		t.tries = 0
+		c.arm(&t.alarm, now.Mono)
+	}
 }
 
 // resume sends the markers again that could not be written, or stores again that all are.

@@ -266,45 +266,6 @@ func TestResume(t *testing.T) {
 	}
 }
 
-// TestMarkerCodes: what passes is tried again, later each time; what is final is not.
-func TestMarkerCodes(t *testing.T) {
-	for _, c := range []struct {
-		code protocol.Code
-		want Status
-	}{
-		{protocol.NotLeaderOrFollower, CompleteCommit}, {protocol.NotEnoughReplicas, CompleteCommit},
-		{protocol.CoordinatorLoadInProgress, CompleteCommit}, {protocol.UnknownTopicOrPartition, CompleteCommit},
-		{protocol.InvalidProducerEpoch, CompleteCommit}, {protocol.TransactionCoordinatorFenced, PrepareCommit},
-	} {
-		s := newStage(t, Defaults())
-		as := s.init("x")
-		s.add("x", as, "t", 0, 1)
-		s.mute = true
-		s.end(4, "x", as, true)
-		for range 4 {
-			n := len(s.markers)
-			for range n {
-				s.mark(c.code)
-				s.settle()
-			}
-			if len(s.markers) != 0 {
-				t.Fatalf("%v: not a moment's rest", c.code)
-			}
-			s.tick(6 * time.Second)
-		}
-		s.free()
-		if got := s.state("x").status; got != c.want {
-			t.Errorf("%v: %v", c.code, got)
-		}
-		s.c.Marked(s.now, 1, protocol.None, &s.out) // late, and twice
-		s.start()                                   // the next coordinator carries it out
-		if got := s.state("x").status; got != CompleteCommit {
-			t.Errorf("%v: %v after a restart", c.code, got)
-		}
-		s.check()
-	}
-}
-
 // TestRecreatedTopic: no marker reaches a topic that was made anew under the name of one that was
 // in the transaction, whenever that happens.
 func TestRecreatedTopic(t *testing.T) {
