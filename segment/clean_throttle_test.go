@@ -59,6 +59,24 @@ func TestCleanerIsThrottled(t *testing.T) {
 	w.stop()
 }
 
+// Moves and truncations wait for its end.
+func TestThrottledCleanerStopsAtOnce(t *testing.T) {
+	cfg := DefaultCleaner()
+	cfg.BackoffMillis, cfg.BytesPerSecond = 100, 1000
+	w := cleanOne(t, cfg)
+	s := w.shards[0]
+	s.ConfigureCleaner(cfg)
+	for c := &s.clean; c.now == nil || c.now.state != cleanReady || s.Next() <= w.now.Mono; {
+		w.now.Mono += 49e6
+		w.turn()
+		w.perform(len(w.waiting))
+	}
+	if s.stopsCleaning(s.clean.now.log); s.Next() > w.now.Mono {
+		t.Errorf("it sleeps for %v", s.Next().Sub(w.now.Mono))
+	}
+	w.stop()
+}
+
 // TestCleanerWaitsForSpace: on a full disk no round begins for some seconds after one that
 // had no space, though every change of the metadata has all logs looked at.
 func TestCleanerWaitsForSpace(t *testing.T) {

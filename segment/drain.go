@@ -92,7 +92,9 @@ func (s *Shard) busyNow() bool {
 		return true
 	case s.checkpoint.state == checkpointIdle && s.checkpointDue():
 		return true
-	case s.fl.ready(), s.producers.Due():
+	case s.fl.ready(), s.producers.Due(), s.retention.soon && !s.draining:
+		return true
+	case s.clean.now != nil && s.clean.now.stop && s.clean.now.state == cleanReady:
 		return true
 	case s.checkpoint.state == checkpointIdle && s.cut.busy():
 		return true
