@@ -19,7 +19,7 @@ type Space struct {
 type gauge struct {
 	statfs  func(dir string, st *unix.Statfs_t) error
 	overdue sync.Map // by directory
-	last    sync.Map // Space by directory
+	last    sync.Map // gauged by directory
 }
 
 // spaceWait is how long an answer may take; firstSpaceWait, if there is no older one.
@@ -29,35 +29,38 @@ var disks = gauge{statfs: unix.Statfs}
 
 func (osFS) Space(dir string) (Space, error) { return disks.space(dir) }
 
+type gauged struct {
+	Space
+	err error
+}
+
 func (g *gauge) space(dir string) (Space, error) {
-	patience, late := spaceWait, error(nil)
+	patience := spaceWait
 	stored, _ := g.last.Load(dir)
-	last, known := stored.(Space)
+	answer, known := stored.(gauged)
 	if !known {
-		patience, late = firstSpaceWait, pathError("statfs", dir, os.ErrDeadlineExceeded)
+		patience, answer.err = firstSpaceWait, os.ErrDeadlineExceeded
 	}
-	if _, hangs := g.overdue.Load(dir); hangs {
-		return last, late
-	}
-	var now Space
-	done := make(chan error, 1)
-	go func() {
-		var st unix.Statfs_t
-		err := g.statfs(dir, &st)
-		if now = (Space{Free: int64(st.Bavail) * st.Bsize, Total: int64(st.Blocks) * st.Bsize}); err == nil {
-			g.last.Store(dir, now)
+	if _, hangs := g.overdue.Load(dir); !hangs {
+		done := make(chan gauged, 1)
+		go func() { done <- g.ask(dir) }()
+		select {
+		case answer = <-done:
+		case <-time.After(patience):
+			g.overdue.Store(dir, true)
+			go func() {
+				<-done
+				g.overdue.Delete(dir)
+			}()
 		}
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return now, pathError("statfs", dir, err)
-	case <-time.After(patience):
-		g.overdue.Store(dir, true)
-		go func() {
-			<-done
-			g.overdue.Delete(dir)
-		}()
-		return last, late
 	}
+	return answer.Space, pathError("statfs", dir, answer.err)
+}
+
+func (g *gauge) ask(dir string) gauged {
+	var st unix.Statfs_t
+	err := g.statfs(dir, &st)
+	answer := gauged{Space{Free: int64(st.Bavail) * st.Bsize, Total: int64(st.Blocks) * st.Bsize}, err}
+	g.last.Store(dir, answer)
+	return answer
 }
