@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -64,12 +65,17 @@ func importCommand() *cobra.Command {
 	return cmd
 }
 
-func (i *importer) run(context.Context) error {
+func (i *importer) run(context.Context) (err error) {
 	unlock, err := i.locks()
 	if err != nil {
 		return err
 	}
 	defer unlock()
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, i.undo())
+		}
+	}()
 	if i.src, err = kafkadir.Open(i.from, i.recover); err != nil {
 		return err
 	}
@@ -99,12 +105,8 @@ func (i *importer) run(context.Context) error {
 
 // locks keeps Kafka off the source and brokers off the target, which must be empty.
 func (i *importer) locks() (unlock func(), err error) {
-	entries, err := os.ReadDir(i.to)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := i.mustBeEmpty(); err != nil { // no lock is made in what is somebody else's
 		return nil, err
-	}
-	if len(entries) > 0 {
-		return nil, fmt.Errorf("%s is not empty: import makes a data directory of its own", i.to)
 	}
 	if _, err := os.Stat(i.from); err != nil {
 		return nil, err
@@ -120,10 +122,38 @@ func (i *importer) locks() (unlock func(), err error) {
 	if err == nil && busy {
 		err = fmt.Errorf("%s is in use: stop Kafka first", i.from)
 	}
-	if err != nil {
+	if err = cmp.Or(err, i.mustBeEmpty()); err != nil { // another import may have ended meanwhile
 		return nil, errors.Join(err, mine())
 	}
 	return func() { _ = mine() }, nil
+}
+
+// content is what the target has, but for its lock and what a mount point has.
+func (i *importer) content() ([]fs.DirEntry, error) {
+	entries, err := os.ReadDir(i.to)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
+		return e.Name() == "lock" || e.Name() == "lost+found"
+	}), err
+}
+
+func (i *importer) mustBeEmpty() error {
+	entries, err := i.content()
+	if len(entries) > 0 {
+		return fmt.Errorf("%s is not empty: import makes a data directory of its own", i.to)
+	}
+	return err
+}
+
+// undo removes the folders that the import has made, so that it can be tried again.
+func (i *importer) undo() error {
+	entries, err := i.content()
+	for _, e := range entries {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(i.to, e.Name())))
+	}
+	return err
 }
 
 // agree founds the cluster with the source's id and topics.

@@ -285,6 +285,8 @@ func refusals(t *testing.T, source string) {
 		must(t, os.CopyFS(dir, os.DirFS(source)))
 		return dir
 	}
+	to := t.TempDir() // a mount point, on which one try follows the other
+	must(t, os.Mkdir(filepath.Join(to, "lost+found"), 0o700))
 	for _, x := range []struct {
 		words string
 		harm  func(dir string) error
@@ -296,7 +298,7 @@ func refusals(t *testing.T, source string) {
 		{"partition 2 is not here", func(dir string) error { return os.RemoveAll(filepath.Join(dir, "plain-2")) }},
 		{"no log directory", func(dir string) error { return os.Remove(filepath.Join(dir, "meta.properties")) }},
 	} {
-		dir, to := copyOf(), filepath.Join(t.TempDir(), "to")
+		dir := copyOf()
 		must(t, x.harm(dir))
 		if out, code := imported(t, dir, "--data", to); code != 1 || !strings.Contains(out, x.words) {
 			t.Errorf("%s: exit code %d: %s", x.words, code, out)
