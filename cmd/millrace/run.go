@@ -249,9 +249,12 @@ func (r *runner) explain(err error) error {
 	case errors.Is(err, syscall.EIO):
 		return diskFailure(err)
 	case isDamage(err):
+		way := `Restore the whole data directory from a backup (docs/OPERATIONS.md, "Starting after a kill")`
+		if r.peers.all != nil { // a copy would be believed to have all that the broker acknowledged
+			way = `In a cluster never restore a copy: see docs/OPERATIONS.md, "Replacing a disk or a machine"`
+		}
 		return cli.Failed("%w\nThe broker does not start, for something acknowledged might be missing; nothing was "+
-			"changed.\nmillrace dump --verify %s shows what is damaged. Put it back from a backup or snapshot of the "+
-			"whole data directory (docs/OPERATIONS.md, \"Starting after a kill\")", err, dir)
+			"changed.\nmillrace dump --verify %s shows what is damaged. %s", err, dir, way)
 	}
 	return cli.Failed("%w", err)
 }
