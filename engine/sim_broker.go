@@ -10,6 +10,7 @@ import (
 	"millrace/engine/replica"
 	"millrace/internal/arena"
 	"millrace/internal/clock"
+	"millrace/netio"
 	"millrace/protocol"
 	"millrace/segment"
 )
@@ -172,6 +173,21 @@ func (s *SimBroker) Replica(tp protocol.TopicPartition) (r *replica.Replica, cor
 
 // Close closes what is open.
 func (s *SimBroker) Close() error { return s.b.release() }
+
+// Unwoken says that the last turn has put a message before another core, and not woken that. seen is the caller's,
+// and notes how far each queue has been looked at.
+func (c *Core) Unwoken(out *Output, seen map[int]uint32) bool {
+	for to, q := range c.to {
+		for ; q != nil && seen[to] != q.tail.Load(); seen[to]++ {
+			if q.slots[seen[to]%queueSlots].kind != msgReadFree && !slices.ContainsFunc(out.Ops, func(op netio.Op) bool {
+				return op.Kind == netio.OpWake && int(op.Peer) == to
+			}) {
+				return true
+			}
+		}
+	}
+	return false
+}
 
 // Ended says whether the core needs no further turn.
 func (c *Core) Ended() bool { return c.ended() }

@@ -18,7 +18,7 @@ func (w *World) drive(c *engine.Core, turned func()) *Core {
 	var in engine.Input
 	var out engine.Output
 	var jobs []Job
-	turns := 0
+	turns, seen := 0, map[int]uint32{}
 	return w.AddCore(func(now clock.Now, done []netio.Completion) ([]netio.Op, []Job, clock.Instant) {
 		c.Gather(&in)
 		in.Now, in.Done = now, done
@@ -26,6 +26,9 @@ func (w *World) drive(c *engine.Core, turned func()) *Core {
 		c.Perform(&out)
 		if turns++; turns%4 == 0 && out.Next > now.Mono.Add(longSleep) && !c.Ended() { // most turns stay as they are
 			checkSleep(c, &in, &out)
+		}
+		if c.Unwoken(&out, seen) {
+			panic(broken("a core has messages, and is not woken"))
 		}
 		turned()
 		jobs = jobs[:0]
