@@ -144,7 +144,8 @@ func (r *Runtime) run() {
 		out := r.out
 		r.out, r.spare = r.spare, Effects{}
 		for _, a := range out.Appends {
-			if len(r.held) > 0 || !r.append(&a) {
+			// What is for a partition that has left does not queue: it may be back by then, loaded without it.
+			if len(r.held) > 0 && r.parts[a.Partition] != nil || !r.append(&a) {
 				r.held = append(r.held, heldAppend{a, r.core.Now().Mono.Add(r.o.AppendTimeout)})
 			}
 		}

@@ -313,6 +313,28 @@ func TestRuntimeOfAnotherMachine(t *testing.T) {
 	}
 }
 
+// The machine goes on with what queued behind a batch that is refused. In the log of the next load that would be
+// something that the load has not seen.
+func TestNoBatchOutlastsItsLoad(t *testing.T) {
+	w := newWorld(t)
+	n := w.node()
+	n.own(0)
+	n.own(1)
+	w.run(time.Millisecond)
+	w.logs[0].full, w.logs[1].full = true, true
+	n.set(1, "other", "waits")
+	got := protocol.None
+	n.Do(func(out *Effects) {
+		n.m.store(0, "x", "first", out, func(_ protocol.Code, out *Effects) {
+			n.m.store(0, "x", "next", out, func(code protocol.Code, _ *Effects) { got = code })
+		})
+	})
+	n.Leave(0, false)
+	if got != protocol.NotCoordinator {
+		t.Errorf("the next batch: %v", got)
+	}
+}
+
 // Markers that come while a partition is loaded count in their order, and none is missed.
 func TestRuntimeMarkersInLoad(t *testing.T) {
 	for steps := range 8 {
