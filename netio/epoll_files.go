@@ -55,10 +55,7 @@ func (f *filePool) open(b *waker, limit int) {
 func (f *filePool) push(op fileOp) {
 	f.mu.Lock()
 	f.queue.Push(op)
-	switch {
-	case f.idle > 0:
-		f.work.Signal()
-	case f.workers < f.limit:
+	if f.work.Signal(); f.queue.Len() > f.idle && f.workers < f.limit { // who is signalled still counts as idle
 		f.workers++
 		f.ended.Go(f.run)
 	}

@@ -216,9 +216,10 @@ func (u *uring) Reap(dst []Completion, until clock.Instant) int {
 	}
 }
 
-// mayPark tells that nothing is at hand and time is left.
+// mayPark tells that nothing is at hand, time is left, and a Wake would be heard.
 func (u *uring) mayPark(until clock.Instant) bool {
-	return u.local.Len()+u.multishots.due.Len() == 0 && u.k.ready() == 0 && u.waker.signaled.Load() == 0 && until > 0
+	return u.local.Len()+u.multishots.due.Len() == 0 && u.k.ready() == 0 && u.waker.signaled.Load() == 0 &&
+		until > 0 && u.armed
 }
 
 // sleep enters and waits. It returns true when until has passed.

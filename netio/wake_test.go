@@ -31,6 +31,31 @@ func TestWakeBeforeReap(t *testing.T) {
 	})
 }
 
+func TestWakeOfARingWhoseSlotsWereAllStaged(t *testing.T) {
+	const entries = 8
+	onEngines(t, Options{Entries: entries}, func(t *testing.T, h *harness) {
+		woken := func() {
+			defer time.AfterFunc(20*time.Millisecond, h.ring.Wake).Stop()
+			start := clock.Mono()
+			if h.reap(start.Add(patience)); clock.Mono().Sub(start) > patience/2 {
+				t.Fatal("it slept on")
+			}
+		}
+		woken()
+		var idle []Op
+		for range entries {
+			fd, _ := h.tcp()
+			idle = append(idle, Op{Kind: OpPoll, Fd: *fd, Tag: h.tag()})
+		}
+		h.submit(idle...)
+		woken()
+		for _, op := range idle {
+			h.do(Op{Kind: OpCancel, Fd: op.Fd, Target: op.Tag})
+			h.wait(op.Tag)
+		}
+	})
+}
+
 func TestWakeSelfByOp(t *testing.T) {
 	onEngines(t, Options{}, func(t *testing.T, h *harness) {
 		for range 3 {
