@@ -166,10 +166,14 @@ func (w *wired) move(now int64, addr string) {
 
 // retry connects when it is time; it says when to try next, never if nothing is to be done.
 func (w *wired) retry(now int64) int64 {
-	if w.conn.open() || w.again == never {
+	dialling := w.connecting && w.conn.login == nil // a login has its own limit
+	switch {
+	case w.conn.open() && !dialling || w.again == never:
 		return never
-	}
-	if now < w.again {
+	case now < w.again:
+		return w.again
+	case dialling:
+		w.refused(now, unix.ETIMEDOUT)
 		return w.again
 	}
 	fd, err := connect(w.addr, nil)
