@@ -178,10 +178,9 @@ func (s *SimBroker) Close() error { return s.b.release() }
 // and notes how far each queue has been looked at.
 func (c *Core) Unwoken(out *Output, seen map[int]uint32) bool {
 	for to, q := range c.to {
+		wakes := func(op netio.Op) bool { return op.Kind == netio.OpWake && int(op.Peer) == to }
 		for ; q != nil && seen[to] != q.tail.Load(); seen[to]++ {
-			if q.slots[seen[to]%queueSlots].kind != msgReadFree && !slices.ContainsFunc(out.Ops, func(op netio.Op) bool {
-				return op.Kind == netio.OpWake && int(op.Peer) == to
-			}) {
+			if q.slots[seen[to]%queueSlots].kind != msgReadFree && !slices.ContainsFunc(out.Ops, wakes) {
 				return true
 			}
 		}

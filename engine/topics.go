@@ -159,9 +159,8 @@ func (c *Core) install(img *raftmeta.Image) {
 	c.replicas.Moved()
 	c.groups.install(c)
 	c.txns.install(c)
-	c.txns.rules.TopicsChanged(c.now, func(id protocol.TopicID) bool {
-		return before.TopicByID(id) != img.TopicByID(id)
-	})
+	changed := func(id protocol.TopicID) bool { return before.TopicByID(id) != img.TopicByID(id) }
+	c.txns.Do(func(*coord.Effects) { c.txns.rules.TopicsChanged(c.now, changed) })
 	c.shares.install(c)
 	c.serveHeld()
 }

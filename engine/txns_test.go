@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/engine/replica"
 	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/protocol/batch"
@@ -161,6 +162,25 @@ func TestTransactions(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestRefusedMarkerFollowsAChangeOfItsTopic(t *testing.T) {
+	r := newRig(t, 1)
+	topic := r.create("t", 1)
+	c := newTxnClient(r, r.connect(0), "id", true)
+	r.ask(c.fd, c.request([]int32{0}, 1))
+	part := r.cores[0].topics.find(protocol.TopicPartition{Topic: topic})
+	led := part.Replica
+	part.Replica = replica.Replica{Log: led.Log} // as if it had no leader
+	c.end(true)
+	r.pass(20)
+	if part.Replica = led; r.stable(c.fd, 0) != 0 {
+		t.Fatal("the marker was not refused")
+	}
+	r.beginToSet(kmsg.ConfigResourceTypeTopic, "t", "retention.bytes", "1000000")
+	if r.run(); r.stable(c.fd, 0) != 2 {
+		t.Error("it sleeps on")
 	}
 }
 
