@@ -139,6 +139,9 @@ func (g *group) check1(t *testing.T) (stored int) {
 		n > 0 && g.members[g.leader] == nil {
 		t.Fatalf("%v with %d members, leader %q", g.state, n, g.leader)
 	}
+	if g.state == PreparingRebalance && g.joinTimer.slot == 0 {
+		t.Fatal("the rebalance has no end")
+	}
 	for _, slots := range g.offsets.topics {
 		for _, s := range slots.all {
 			if s.stored {

@@ -177,7 +177,7 @@ func (g *group) rejoin(why string) {
 	for m := g.first; m != nil; m = m.next {
 		g.alive(m)
 	}
-	if len(g.members) > 0 {
+	if len(g.members) > 0 || g.state != Empty {
 		g.prepare(why)
 	}
 }

@@ -50,9 +50,10 @@ type partition struct {
 	loading bool
 	gone    bool
 	groups  map[string]*group
-	txns    map[int64]*openTxn // with pending offsets, by producer id
-	opened  map[string]int     // how many of them each group has part in
-	list    []*group           // the same; I7
+	txns    map[int64]*openTxn      // with pending offsets, by producer id
+	opened  map[string]int          // how many of them each group has part in
+	list    []*group                // the same; I7
+	leaving map[string]*offsetStore // of groups whose deletion is not decided: it may fail
 	expiry  timer
 	cursor  int // of offset expiry in list
 }

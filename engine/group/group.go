@@ -104,7 +104,9 @@ func (c *Coordinator) newGroup(p *partition, name string) *group {
 		supported: make(map[string]int),
 		bytes:     groupCost + len(name),
 	}
-	g.offsets = &offsetStore{c: c, home: p, key: keyCost(name)}
+	if g.offsets = p.leaving[name]; g.offsets == nil {
+		g.offsets = &offsetStore{c: c, home: p, key: keyCost(name)}
+	}
 	g.joinTimer.fire = g.joinTimeout
 	g.syncTimer.fire = g.syncTimeout
 	p.insert(g)

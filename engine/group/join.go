@@ -286,7 +286,7 @@ func (g *group) replace(j *joining, m *member, id string) {
 	oldLeader, oldID, generation := g.leader, m.id, g.generation
 	owed := g.state == Stable && g.withholds(m)
 	g.rename(m, id)
-	m.unstored = true
+	m.unstored, m.isNew = true, false
 	g.alive(m)
 	oldProtocols, oldRebalance, oldSession := m.protocols, m.rebalance, m.session
 	g.setProtocols(m, j.req)
@@ -315,9 +315,11 @@ func (g *group) replace(j *joining, m *member, id string) {
 			resp.MemberID, resp.LeaderID = "", oldLeader
 			resp.ErrorCode = int16(storeError(code))
 			g.answerJoin(m, resp)
-			g.count(m, -1)
-			m.protocols, m.rebalance, m.session = oldProtocols, oldRebalance, oldSession
-			g.count(m, 1)
+			if g.state == Stable { // else others may have been let in by the new ones
+				g.count(m, -1)
+				m.protocols, m.rebalance, m.session = oldProtocols, oldRebalance, oldSession
+				g.count(m, 1)
+			}
 			g.rename(m, oldID)
 			g.alive(m)
 			if m.unstored && g.state == Stable { // else the rebalance stores the old one

@@ -114,13 +114,20 @@ func (g *group) complete() *batch {
 // not, SyncGroup says so, as in Kafka.
 func (g *group) storeIDs() {
 	generation := g.generation
+	var ids []string
+	for m := g.first; m != nil; m = m.next {
+		if m.unstored {
+			ids = append(ids, m.id)
+		}
+	}
 	g.appendAwaited(g.record(nil), func(code protocol.Code) {
-		if g.dead || g.state != CompletingRebalance || g.generation != generation {
+		if g.dead || g.state == PreparingRebalance || g.generation != generation {
 			return
 		}
-		for m := g.first; m != nil; m = m.next {
+		for _, id := range ids { // the group is Stable if the failure of a record that was not sent comes late
+			m := g.members[id]
 			switch {
-			case !m.unstored:
+			case m == nil || !m.unstored:
 				continue
 			case code == protocol.None || tooLarge(code):
 				m.unstored = false

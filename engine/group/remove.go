@@ -58,12 +58,17 @@ func (r *removal) group(g *group) {
 		r.removed = append(r.removed, removed{g: g})
 	}
 	g.home.remove(g)
+	if g.home.leaving == nil {
+		g.home.leaving = make(map[string]*offsetStore)
+	}
+	g.home.leaving[g.name] = g.offsets
+	g.offsets.leaving += len(keys)
 }
 
 func anyOffset(string, int32, *slot) bool { return true }
 
 // write sends the tombstones, the groups' last. A group of which something is left comes back,
-// unless there is a new one of its name. What does not fit a batch goes in several: a crash
+// unless a new one of its name has its offsets. What does not fit a batch goes in several: a crash
 // between them leaves the group with fewer offsets, and nobody was told that it is gone.
 func (r *removal) write(c *Coordinator, p *partition, then func(protocol.Code)) {
 	all, records := r.removed, r.records
@@ -73,6 +78,8 @@ func (r *removal) write(c *Coordinator, p *partition, then func(protocol.Code)) 
 			g := all[i].g
 			if all[i].change.slot != nil {
 				all[i].change.apply(code)
+			} else if g.offsets.leaving--; g.offsets.leaving == 0 {
+				delete(p.leaving, g.name)
 			}
 			if code != protocol.None && g.dead && p.groups[g.name] == nil && !p.gone {
 				p.insert(g)
