@@ -213,11 +213,11 @@ func (c *Core) callOff() bool {
 	if co := c.coordinatorOf(out.part); co != nil {
 		co.Resume(out.part.tp.Partition)
 	}
+	if !out.part.gone {
+		c.assign(out.part) // first: what has waited on this core goes on at once
+	}
 	if out.closed >= 0 {
 		c.openEverywhere(out.part.tp, c.id)
-	}
-	if !out.part.gone {
-		c.assign(out.part)
 	}
 	err := ErrMoveFailed
 	if out.part.gone {

@@ -217,6 +217,25 @@ func TestMoveCalledOff(t *testing.T) {
 	}
 }
 
+// What has waited on the partition's own core goes on at once, and must find that the lead is gone.
+func TestMoveCalledOffByTheEndOfTheLead(t *testing.T) {
+	m := newMoveRig(t, 2)
+	req := produceRequest("t", 0, records(1, "x"))
+	req.Acks = 1
+	m.held = true
+	m.send(1-m.from, req)
+	m.move(1 - m.from)
+	m.send(m.from, req)
+	m.silent(m.from, "produce")
+	self := []raftmeta.Member{{ID: 1, Epoch: m.quorum.Image().Broker(1).Epoch}}
+	m.quorum.Propose(raftmeta.BrokerState{State: raftmeta.Fenced, Brokers: self}, func(raftmeta.Outcome, error) {})
+	m.run()
+	m.release()
+	if p := produced(t, m.answer(m.fds[m.from], req)); protocol.Code(p.ErrorCode) != protocol.NotLeaderOrFollower {
+		t.Errorf("%+v", p)
+	}
+}
+
 // A topic is deleted while its partition moves: who waits is told so.
 func TestMoveOfDeletedTopic(t *testing.T) {
 	m := newMoveRig(t, 2)
