@@ -2,6 +2,7 @@ package conn
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -96,4 +97,18 @@ func TestOneHugeAnswer(t *testing.T) {
 	}
 	w.run()
 	w.nothingLeft()
+}
+
+// Who ends a task may hang up on others.
+func TestReleasedTasksOutlastCallsToTheSet(t *testing.T) {
+	w := newWorld(t, 64<<20)
+	w.s.released = append(make([]any, 0, 8), "first", "second")
+	ending := w.s.Released()
+	w.s.released = append(w.s.released, "third", "fourth")
+	if got := fmt.Sprint(ending); got != "[first second]" {
+		t.Error(got)
+	}
+	if got := fmt.Sprint(w.s.Released()); got != "[third fourth]" || len(w.s.Released()) > 0 {
+		t.Error(got)
+	}
 }

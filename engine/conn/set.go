@@ -85,6 +85,7 @@ type Set struct {
 	unsent   []*Conn            // have responses to send
 	answered []timed            // in this turn
 	released []any              // tasks whose responses are out, or whose clients are gone
+	ended    []any              // those that Released has given last
 
 	received  int64 // bytes of receive buffers but large's, with those that requests still hold
 	responses int64 // bytes of responses' buffers
@@ -185,11 +186,11 @@ func (s *Set) Wakes() clock.Instant {
 }
 
 // Released are the tasks of responses that are out, or whose clients are gone. The list is
-// valid until the next call to the set.
+// valid until it is asked for again: who ends them may release others.
 func (s *Set) Released() []any {
-	done := s.released
-	s.released = s.released[:0]
-	return done
+	clear(s.ended)
+	s.ended, s.released = s.released, s.ended[:0]
+	return s.ended
 }
 
 // Figures is what a core's connections hold.
