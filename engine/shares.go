@@ -81,9 +81,11 @@ func (c *Core) tidyShares() {
 		from := p.Log.Marks().High
 		c.shares.Do(func(out *coord.Effects) {
 			c.shares.rules.Rewrite(c.now, i, out, func(code protocol.Code) {
-				if code == protocol.None && !p.gone && !p.frozen {
-					local{c, p}.DeleteBefore(from, func(protocol.Code) {})
-				}
+				c.timers.after(c.now.Mono, func(c *Core) { // not amid the machine: it wakes readers, who may ask that
+					if code == protocol.None && !p.gone && !p.frozen && p.Leads() {
+						local{c, p}.DeleteBefore(from, func(protocol.Code) {})
+					}
+				})
 			})
 		})
 	}
