@@ -210,6 +210,23 @@ func TestBrokerDiesAndComesBack(t *testing.T) {
 	}
 }
 
+func TestPartitionsOfADeadBrokerAreFollowed(t *testing.T) {
+	t.Parallel()
+	s := startStub(t, stub.Options{Listen: []string{"127.0.0.1:0", "127.0.0.1:0"}, Keep: 64 << 20, ListsDead: true})
+	w := load(workload.EndToEnd, s)
+	w.Connections = 2
+	var died time.Time
+	var end int64
+	runUntil(t, w, func(result.Interval) bool { return s.End("load", 1) > end },
+		stub.Step{When: stub.Served, Do: func() { s.Kill(1); died = time.Now() }},
+		stub.Step{When: func(result.Interval) bool { return time.Since(died) > time.Second }, Do: func() {
+			for p := range int32(4) {
+				s.Lead("load", p, 0)
+			}
+			end = s.End("load", 1)
+		}})
+}
+
 // A load begins when all partitions have leaders.
 func TestLeadersComeLate(t *testing.T) {
 	s := startStub(t, stub.Options{Keep: 1 << 20, Listen: []string{"127.0.0.1:0", "127.0.0.1:0"}})

@@ -41,6 +41,7 @@ type consumer struct {
 type position struct {
 	place  int
 	offset int64
+	asked  int64 // the offset of the last request
 	high   int64
 	known  bool // high was told in this round
 	done   bool
@@ -68,6 +69,9 @@ type reader struct {
 
 func (r *reader) wake(now int64) int64 {
 	if !r.usable() {
+		if len(r.parts) == 0 { // its broker may be gone for good
+			return never
+		}
 		return r.retry(now)
 	}
 	if now < r.pause {
@@ -97,6 +101,7 @@ func (r *reader) ask(now int64) {
 	for i := range r.parts {
 		if p := r.parts[(r.turn+i)%len(r.parts)]; !p.done {
 			topic, partition := run.places.At(p.place)
+			p.asked = p.offset
 			want(&r.request, topic, partition, p.offset, run.w.PartitionMax())
 		}
 	}
@@ -147,8 +152,8 @@ func (r *reader) partition(now int64, f fetched) error {
 		return fmt.Errorf("raw: %s sent records of %.100q that nobody asked for", r.addr,
 			fmt.Sprintf("%s-%d", f.topic, f.partition))
 	}
-	if p.reader != r {
-		return nil // it has moved to another broker meanwhile
+	if p.reader != r || p.asked != p.offset {
+		return nil // it has moved to another broker meanwhile, or a new round has begun
 	}
 	switch {
 	case f.code == protocol.OffsetOutOfRange:
@@ -416,7 +421,7 @@ func (c *consumer) route(now int64) {
 	}
 	for _, r := range c.readers {
 		r.turn = 0
-		if !r.waiting && r.usable() {
+		if !r.waiting {
 			r.t.timers.set(r.who, now)
 		}
 	}

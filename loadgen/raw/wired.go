@@ -141,8 +141,8 @@ func (w *wired) lose(now int64, why error) {
 	if !w.t.run.m.Over(now) {
 		w.t.rec.Fail(0, "connection lost", fmt.Sprintf("%s: %v", w.addr, why))
 		w.t.failed(now)
-		w.t.run.leadersMoved("connection to " + w.addr + " lost: " + why.Error())
 	}
+	w.t.run.leadersMoved("connection to " + w.addr + " lost: " + why.Error())
 	w.drop(now)
 }
 
@@ -196,6 +196,7 @@ func (w *wired) retry(now int64) int64 {
 func (w *wired) refused(now int64, err error) {
 	w.t.rec.Fail(0, "connection refused", fmt.Sprintf("%s: %v", w.addr, err))
 	w.t.failed(now)
+	w.t.run.leadersMoved("no connection to " + w.addr + ": " + err.Error()) // a dead broker leads until it is fenced
 	w.conn.close()
 	w.connecting = false
 	w.again = now + int64(w.backoff)

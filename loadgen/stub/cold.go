@@ -99,7 +99,7 @@ func (x *session) metadata(q *kmsg.MetadataRequest) kmsg.Response {
 	r := kmsg.NewPtrMetadataResponse()
 	r.ClusterID, r.ControllerID = kmsg.StringPtr("stub"), 0
 	for _, n := range s.nodes {
-		if n.dead.Load() {
+		if n.dead.Load() && !s.o.ListsDead {
 			continue
 		}
 		b := kmsg.NewMetadataResponseBroker()

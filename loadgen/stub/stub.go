@@ -19,6 +19,7 @@ type Options struct {
 	Topics     []string      // that are there from the begin
 	Partitions int           // of topics that nobody said more about; 0: 8
 	Keep       int64         // bytes kept of each partition for readers; 0: messages are dropped
+	ListsDead  bool          // Metadata names brokers that were killed, as a cluster does until their sessions end
 	Every      time.Duration // a stall begins each time so long has passed …
 	Stall      time.Duration // … and takes so long: nothing is read and nothing answered
 
