@@ -17,7 +17,6 @@ type offsetStore struct {
 	bytes   int  // held, by estimate
 	key     int  // keyCost of the name
 	dead    bool // as its group is
-	leaving int  // tombstones of its group that are on their way
 }
 
 // commit is one committed offset.

@@ -134,19 +134,24 @@ const (
 )
 
 // ending are the topics whose states may be deleted at any moment: one that was begun now might go, too.
-func (g *Group) ending(t *group.Turn) (topics []record.Named) {
+func (g *Group) ending(t *group.Turn) []record.Named {
+	g.noteEnds(t)
+	return slices.DeleteFunc(slices.Clone(g.known().Deleting), func(n record.Named) bool {
+		return !clock.Within(t.Now.Wall, g.ends[n.Topic], overWithin.Milliseconds())
+	})
+}
+
+// noteEnds has deletions that are new to it begin now: the coordinator before may still be at them.
+func (g *Group) noteEnds(t *group.Turn) {
 	ends := map[protocol.TopicID]int64{}
 	for _, n := range g.known().Deleting {
 		at, known := g.ends[n.Topic]
-		if !known { // the coordinator before may still be at it
+		if !known {
 			at = t.Now.Wall
 		}
-		if ends[n.Topic] = at; clock.Within(t.Now.Wall, at, overWithin.Milliseconds()) {
-			topics = append(topics, n)
-		}
+		ends[n.Topic] = at
 	}
 	g.ends = ends
-	return topics
 }
 
 // gone says that a topic is no more.
@@ -241,7 +246,7 @@ func (g *Group) Ends(t *group.Turn, topics []record.Named) protocol.Code {
 	}
 	now.Deleting = union(drop(now.Deleting, bare), bare)
 	g.set(t, record.KindShareStates, "", &now)
-	g.ending(t) // from now on
+	g.noteEnds(t)
 	return protocol.None
 }
 
