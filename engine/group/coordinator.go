@@ -50,10 +50,10 @@ type partition struct {
 	loading bool
 	gone    bool
 	groups  map[string]*group
-	txns    map[int64]*openTxn      // with pending offsets, by producer id
-	opened  map[string]int          // how many of them each group has part in
-	list    []*group                // the same; I7
-	leaving map[string]*offsetStore // of groups whose deletion is not decided: it may fail
+	txns    map[int64]*openTxn // with pending offsets, by producer id
+	opened  map[string]int     // how many of them each group has part in
+	list    []*group           // the same; I7
+	leaving map[string]bool    // groups whose deletion is not decided
 	expiry  timer
 	cursor  int // of offset expiry in list
 }
@@ -110,6 +110,9 @@ func (c *Coordinator) find(group string) (*partition, *group, protocol.Code) {
 	p, code := c.home(group)
 	if p == nil {
 		return nil, nil, code
+	}
+	if p.leaving[group] { // clients ask again
+		return nil, nil, protocol.CoordinatorLoadInProgress
 	}
 	return p, p.groups[group], protocol.None
 }

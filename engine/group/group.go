@@ -104,9 +104,7 @@ func (c *Coordinator) newGroup(p *partition, name string) *group {
 		supported: make(map[string]int),
 		bytes:     groupCost + len(name),
 	}
-	if g.offsets = p.leaving[name]; g.offsets == nil {
-		g.offsets = &offsetStore{c: c, home: p, key: keyCost(name)}
-	}
+	g.offsets = &offsetStore{c: c, home: p, key: keyCost(name)}
 	g.joinTimer.fire = g.joinTimeout
 	g.syncTimer.fire = g.syncTimeout
 	p.insert(g)

@@ -238,10 +238,7 @@ func (g *group) become(s *plugged) bool {
 		s = g.home.replace(g, g.name).plugged
 	}
 	s.g.other = s
-	t := &Turn{Now: s.g.c.now}
-	s.members.Loaded(t)
-	s.set(t)
-	s.weigh()
+	s.resume()
 	return true
 }
 

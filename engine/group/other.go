@@ -16,6 +16,7 @@ type other interface {
 	keys() [][]byte // of all records
 	busy() bool     // a batch is on its way
 	rest()          // stops all timers
+	resume()        // goes on from what is stored, as after a load
 	settled() bool
 	wait(again func() func()) bool
 	vacate(j *joining)
@@ -26,6 +27,8 @@ func (s *writes) busy() bool { return s.flying }
 func (s *consumers) types() (group, protocol string) { return consumerKind, consumerType }
 func (s *consumers) state() string                   { return s.group.State().String() }
 func (s *consumers) subscribes(topic string) bool    { return s.group.Subscribes(topic) }
+
+func (s *consumers) resume() { s.group.Undo(nil) }
 
 func (s *consumers) count() int {
 	members, _ := s.group.Len()
@@ -64,4 +67,11 @@ func (s *plugged) rest() {
 		t.due = clock.Never
 	}
 	clear(s.timers)
+}
+
+func (s *plugged) resume() {
+	t := &Turn{Now: s.g.c.now}
+	s.members.Loaded(t)
+	s.set(t)
+	s.weigh()
 }

@@ -195,10 +195,7 @@ func (s *plugged) end() (undo func(from int), whole bool) {
 		for i := len(t.undo) - 1; i >= from; i-- { // a new group is undone from the first
 			t.undo[i].run()
 		}
-		again := &Turn{Now: s.g.c.now}
-		s.members.Loaded(again)
-		s.set(again)
-		s.weigh()
+		s.resume()
 	}, s.fresh
 }
 

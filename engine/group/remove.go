@@ -15,6 +15,7 @@ import (
 type removal struct {
 	records []Record
 	removed []removed // by each of them
+	groups  []*group
 }
 
 // removed is an offset of a group, or the group itself.
@@ -24,11 +25,11 @@ type removed struct {
 }
 
 // offsets adds the slots of g that pick chooses, in order. A slot that only waits to be
-// stored is chosen, too: the tombstone comes after it.
+// stored is chosen, too: the tombstone comes after it. So is one whose tombstone may yet fail.
 func (r *removal) offsets(g *group, pick func(topic string, n int32, s *slot) bool) {
 	for _, topic := range sortedKeys(g.offsets.topics) {
 		for n, s := range g.offsets.topics[topic].all {
-			if s.wanted && pick(topic, n, s) {
+			if (s.wanted || s.stored) && pick(topic, n, s) {
 				r.removed = append(r.removed, removed{g, g.offsets.reserve(topic, n, true)})
 				r.records = append(r.records, Record{Key: offsetKey(g.name, topic, n)})
 			}
@@ -47,7 +48,7 @@ func (r *removal) pending(g *group, pick func(topic string, n int32, _ *slot) bo
 	}
 }
 
-// group adds the group itself, which is out of sight at once.
+// group adds the group itself. Until that is decided nobody gets at its name: it may come back.
 func (r *removal) group(g *group) {
 	keys := [][]byte{groupKey(g.name)}
 	if g.other != nil {
@@ -59,33 +60,46 @@ func (r *removal) group(g *group) {
 	}
 	g.home.remove(g)
 	if g.home.leaving == nil {
-		g.home.leaving = make(map[string]*offsetStore)
+		g.home.leaving = make(map[string]bool)
 	}
-	g.home.leaving[g.name] = g.offsets
-	g.offsets.leaving += len(keys)
+	g.home.leaving[g.name], r.groups = true, append(r.groups, g)
 }
 
 func anyOffset(string, int32, *slot) bool { return true }
 
-// write sends the tombstones, the groups' last. A group of which something is left comes back,
-// unless a new one of its name has its offsets. What does not fit a batch goes in several: a crash
+// write sends the tombstones, the groups' last. What does not fit a batch goes in several: a crash
 // between them leaves the group with fewer offsets, and nobody was told that it is gone.
 func (r *removal) write(c *Coordinator, p *partition, then func(protocol.Code)) {
-	all, records := r.removed, r.records
-	r.removed, r.records = nil, nil
+	all, records, groups, kept := r.removed, r.records, r.groups, map[*group]bool{}
+	*r = removal{}
 	c.appendAll(p, records, func(from, to int, code protocol.Code) {
 		for i := from; i < to; i++ {
-			g := all[i].g
 			if all[i].change.slot != nil {
 				all[i].change.apply(code)
-			} else if g.offsets.leaving--; g.offsets.leaving == 0 {
-				delete(p.leaving, g.name)
-			}
-			if code != protocol.None && g.dead && p.groups[g.name] == nil && !p.gone {
-				p.insert(g)
+			} else if code != protocol.None {
+				kept[all[i].g] = true
 			}
 		}
-	}, then)
+	}, func(code protocol.Code) {
+		for _, g := range groups {
+			p.left(g, kept[g])
+		}
+		then(code)
+	})
+}
+
+// left ends the deletion of a group with what a load would find: itself if its records were kept, else the offsets
+// that were.
+func (p *partition) left(g *group, kept bool) {
+	switch delete(p.leaving, g.name); {
+	case p.gone:
+	case kept:
+		if p.insert(g); g.other != nil {
+			g.other.resume()
+		}
+	case !g.offsets.none():
+		g.c.newGroup(p, g.name).inherit(g.offsets)
+	}
 }
 
 // Delete deletes one group and its offsets; it replies with a DeleteGroupsResponse of one

@@ -110,8 +110,7 @@ func (s *stage) run(line string) {
 		s.hold = false
 		s.finish(protocol.None)
 	case "fail":
-		s.hold = false
-		s.finish(protocol.KafkaStorageError)
+		s.fail(who == "first")
 	case "restart":
 		s.restart()
 	default:
@@ -119,6 +118,16 @@ func (s *stage) run(line string) {
 	}
 	s.settle()
 	s.check()
+}
+
+// fail refuses the batches on their way, or only the first of them.
+func (s *stage) fail(first bool) {
+	var rest []Append
+	if s.hold = s.hold && first; first && len(s.onWay) > 0 {
+		s.onWay, rest = s.onWay[:1], s.onWay[1:]
+	}
+	s.finish(protocol.KafkaStorageError)
+	s.onWay = rest
 }
 
 func (s *stage) set(a args) {

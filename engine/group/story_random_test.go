@@ -26,17 +26,18 @@ func anyLine(r *rand.Rand) string {
 	case 7:
 		return "hb " + pick("x", "y") + pick("", " leave", " join", " join instance=ia")
 	case 8:
-		return pick("commit at=t-0:5", "commit at=u-1:6", "commit "+who+" at=t-0:7", "delete", "delete")
+		return pick("commit at=t-0:5", "commit at=u-1:6", "commit "+who+" at=t-0:7", "delete", "delete",
+			"forget at=t-0")
 	case 9:
 		return "hold"
 	case 10:
-		return pick("fail", "fail", "durable", "durable", "restart")
+		return pick("fail", "fail first", "fail first", "durable", "durable", "restart")
 	}
 	return "tick " + pick("1s", "3s", "6s", "11s")
 }
 
 // TestRandomStories has members with other protocols, twins, other kinds of groups and deletions meet batches that are
-// slow or fail. Beside what every story checks: all is answered in the end, and the offsets are those of the log.
+// slow or fail. Beside what every story checks: all is answered in the end, and type and offsets are those of the log.
 func TestRandomStories(t *testing.T) {
 	var told []string
 	defer func() {
@@ -54,15 +55,21 @@ func TestRandomStories(t *testing.T) {
 			}
 			return strings.Join(s.lines[max(len(s.lines)-1, 0):], "")
 		}
+		kind := func() string {
+			if _, g, _ := s.c.find("g"); g != nil && g.other != nil {
+				return " (a consumer group)"
+			}
+			return ""
+		}
 		run("set timeout=5s")
 		for range 5 + r.IntN(60) {
 			run(anyLine(r))
 		}
-		had := run("durable", "tick 20m", "offsets")
+		had := run("durable", "tick 20m", "offsets") + kind()
 		for _, what := range s.names {
 			t.Fatalf("seed %d: %s was never answered", seed, what)
 		}
-		if now := run("restart", "offsets"); now != had {
+		if now := run("restart", "offsets") + kind(); now != had {
 			t.Fatalf("seed %d: %s; in the log: %s", seed, had, now)
 		}
 	}

@@ -24,6 +24,7 @@ type local struct {
 	out     group.Effects
 	tok     group.Token
 	answers map[group.Token]kmsg.Response
+	refuses protocol.Code // of every batch
 }
 
 func newLocal(t *testing.T) *local {
@@ -123,7 +124,7 @@ func (l *local) finish() {
 			w.Then(l.time(), w.Run(), &l.out)
 		}
 		for _, a := range out.Appends {
-			l.c.Appended(l.time(), a.Ticket, protocol.None, &l.out)
+			l.c.Appended(l.time(), a.Ticket, l.refuses, &l.out)
 		}
 	}
 	for _, w := range l.service.Take() {
@@ -165,6 +166,36 @@ func TestChargeCoversTheHeap(t *testing.T) {
 		held := heap() - before
 		if charged, _ := l.c.Memory(); held > 2*charged+1<<20 {
 			t.Errorf("%s: %d bytes are held, %d charged", what, held, charged)
+		}
+	}
+}
+
+func TestGroupThatWasNearlyDeletedEndsItsDelay(t *testing.T) {
+	l := newLocal(t)
+	l.o.InitialDelay = 3000
+	s := &script{side: l, people: map[string]*player{}, shape: copies}
+	beat := func(name string, epoch int32) *kmsg.StreamsGroupHeartbeatResponse {
+		r := s.request(name)
+		r.MemberEpoch = epoch
+		if epoch != 0 {
+			r = &heartbeat{Group: r.Group, MemberID: r.MemberID, MemberEpoch: epoch, RebalanceTimeoutMillis: -1}
+		}
+		x := l.ask(r).(*kmsg.StreamsGroupHeartbeatResponse)
+		if x.ErrorCode != 0 {
+			t.Fatal(code(x.ErrorCode), why(x.ErrorMessage))
+		}
+		return x
+	}
+	beat("a", 0)
+	beat("a", -1)
+	l.refuses = protocol.NotEnoughReplicas
+	l.ask(&kmsg.DeleteGroupsRequest{Groups: []string{s.request("a").Group}})
+	l.refuses = protocol.None
+	epoch := beat("b", 0).MemberEpoch
+	l.sleep(4 * time.Second)
+	for _, status := range beat("b", epoch).Status {
+		if strings.Contains(status.StatusDetail, "initial") {
+			t.Error(status.StatusDetail)
 		}
 	}
 }

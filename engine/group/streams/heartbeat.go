@@ -310,7 +310,9 @@ func (t *Turn) Expired(timer string) {
 
 // Loaded ends a load: members have their time from now on.
 func (t *Turn) Loaded() {
-	t.g.forget()
+	if t.g.forget(); len(t.g.Members()) == 0 { // one that was nearly deleted has lost its timer and its helper
+		t.g.delayed, t.g.assigning = false, nil
+	}
 	for _, m := range t.g.Members() {
 		t.Timers = append(t.Timers, Timer{timerSession + m.ID, t.SessionTimeout})
 		if m.current().State == record.Unrevoked {
