@@ -89,10 +89,6 @@ func (c *Core) resumeProduce(t *produceTask) {
 			p.core, p.code = -1, protocol.UnknownTopicOrPartition
 			continue
 		}
-		if top.parts[p.tp.Partition].elsewhere { // by an image that is still being installed, perhaps
-			p.core, p.code = -1, protocol.NotLeaderOrFollower
-			continue
-		}
 		core := top.parts[p.tp.Partition].core
 		p.core = int32(core)
 		t.subs[core].used = true

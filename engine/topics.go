@@ -149,6 +149,9 @@ func (c *Core) install(img *raftmeta.Image) {
 	if c.others != nil && !before.Current(c.member.self) { // nothing was done with other brokers so far
 		t.due = slices.DeleteFunc(slices.Clone(t.parts), func(p *partition) bool { return p == nil })
 	}
+	if out := c.moves.out; out != nil && slices.Contains(t.due, out.part) { // last: requests that name others go on
+		t.due = append(slices.DeleteFunc(t.due, func(p *partition) bool { return p == out.part }), out.part)
+	}
 	for _, p := range t.due {
 		c.assign(p)
 	}
