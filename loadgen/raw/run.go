@@ -359,7 +359,7 @@ func (r *run) addConsumer(t *thread, g *group, i, n int) error {
 			}
 			p.reader = c.newReader(b, s)
 		}
-		p.reader.parts = append(p.reader.parts, p)
+		p.index, p.reader.parts = len(p.reader.parts), append(p.reader.parts, p)
 	}
 	return nil
 }

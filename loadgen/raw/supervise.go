@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"millrace/loadgen/cluster"
@@ -87,13 +88,16 @@ func (r *run) follow(ctx context.Context, why string) {
 			continue
 		}
 		r.deal(to)
-		if r.aged.Swap(false) {
+		aged, was := r.aged.Swap(false), r.routing.Load()
+		if aged {
 			if firsts, err := cluster.Offsets(ctx, r.admin, r.w, -2); err == nil {
 				r.firsts.Store(&firsts)
 			}
 		}
-		r.routing.Store(to)
-		r.generation.Add(1)
+		if aged || !slices.Equal(to.brokers, was.brokers) || !slices.Equal(to.leaders, was.leaders) {
+			r.routing.Store(to)
+			r.generation.Add(1) // every lane pauses for that
+		}
 		if !to.whole() {
 			r.leadersMoved(why) // again, until the rest has leaders, too
 		}
