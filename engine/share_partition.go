@@ -297,7 +297,11 @@ func (s *sharePart) store(c *Core, w *share.Write, then func(c *Core, code proto
 	})
 }
 
-// write hands a write to the share coordinator.
+// writeTriesFor is how long a write waits for a coordinator that loads or changes. Java's consumer does not send
+// the acknowledgements of a fetch again.
+const writeTriesFor = 5 * time.Second
+
+// write hands a write to the share coordinator. Later ones may overtake it: they are of other records.
 func (s *sharePart) write(c *Core, w *share.Write, then func(c *Core, code protocol.Code)) {
 	p := kmsg.NewWriteShareGroupStateRequestTopicPartition()
 	p.Partition, p.StateEpoch, p.LeaderEpoch = s.key.Partition, s.epoch, s.part.epoch
@@ -307,9 +311,24 @@ func (s *sharePart) write(c *Core, w *share.Write, then func(c *Core, code proto
 			FirstOffset: b.First, LastOffset: b.Last, DeliveryState: int8(b.State), DeliveryCount: b.Count,
 		})
 	}
+	s.tryWrite(c, p, c.now.Mono.Add(writeTriesFor), then)
+}
+
+func (s *sharePart) tryWrite(c *Core, p kmsg.WriteShareGroupStateRequestTopicPartition, until clock.Instant,
+	then func(c *Core, code protocol.Code)) {
 	c.toState(&stateCall{api: protocol.WriteShareGroupState, key: s.key, state: p}, func(c *Core, resp kmsg.Response) {
 		code := stateCode(protocol.Code(resp.(*kmsg.WriteShareGroupStateResponse).Topics[0].Partitions[0].ErrorCode))
-		then(c, code)
+		if code != protocol.CoordinatorNotAvailable || c.now.Mono >= until || c.stopping {
+			then(c, code)
+			return
+		}
+		c.timers.after(c.now.Mono.Add(statePause), func(c *Core) {
+			if s.gone {
+				then(c, code)
+			} else {
+				s.tryWrite(c, p, until, then)
+			}
+		})
 	})
 }
 

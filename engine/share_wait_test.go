@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/engine/admin"
 	"millrace/engine/share"
 	"millrace/protocol"
 )
@@ -239,4 +240,36 @@ func TestFetchThatWaitsForItsAcknowledgementReadsNoMore(t *testing.T) {
 		}
 		r.wantsNonePinned()
 	})
+}
+
+// Java's consumer does not send again what a fetch has carried: the records would come twice.
+func TestAcknowledgementsOutlastAShortLossOfTheirCoordinator(t *testing.T) {
+	for away, want := range map[int]protocol.Code{1: protocol.None, 6: protocol.CoordinatorNotAvailable} {
+		eachShareCrowd(t, func(r shareCrowd) {
+			each := func(f func(c *Core, p *partition)) {
+				for _, c := range r.cores {
+					c.inbox.Post(func(c *Core) {
+						for _, o := range c.topics.byName[admin.SharesTopic].parts {
+							if o.part != nil {
+								f(c, o.part)
+							}
+						}
+					})
+				}
+				r.run()
+			}
+			m := r.members[0]
+			r.produce(1)
+			m.wants("0: 0-0 1", m.fetch())
+			each((*Core).unload)
+			req := m.acknowledgement(0, 0, 0, share.Accept)
+			r.write(m.fd, formatter.AppendRequest(nil, req, 42))
+			r.pass(away)
+			each((*Core).assign)
+			r.pass(1)
+			if code := m.acknowledged(r.answer(m.fd, req)); code != want {
+				t.Errorf("after %d s: %v", away, code)
+			}
+		})
+	}
 }
