@@ -61,7 +61,7 @@ func (c *Coordinator) consumerHeartbeat(tok Token, client consumer.Client,
 		return
 	case s == nil && (req.MemberEpoch != consumer.Join || g != nil && g.other != nil):
 		code = protocol.GroupIdNotFound
-	case !c.spare(heartbeatSize(req), g == nil):
+	case !c.spare(heartbeatSize(s, req), g == nil):
 		code = protocol.GroupMaxSizeReached
 	}
 	if code != protocol.None {
@@ -101,13 +101,21 @@ func (s *consumers) heard(id string, code int16) {
 	}
 }
 
-// heartbeatSize is what a heartbeat may add to a group, by estimate.
-func heartbeatSize(req *kmsg.ConsumerGroupHeartbeatRequest) (n int) {
-	if req.MemberEpoch == consumer.Join {
-		n = memberCost
+// heartbeatSize is what a heartbeat may add to a group, by estimate; s may be nil. Clients name their topics again
+// after every error.
+func heartbeatSize(s *consumers, req *kmsg.ConsumerGroupHeartbeatRequest) (n int) {
+	size := func(topics []string) (n int) {
+		for _, t := range topics {
+			n += len(t) + protocolCost
+		}
+		return n
 	}
-	for _, t := range req.SubscribedTopicNames {
-		n += len(t) + protocolCost
+	n = size(req.SubscribedTopicNames)
+	if s != nil && s.group.Member(req.MemberID) != nil {
+		return n - size(s.group.Member(req.MemberID).Info.Topics)
+	}
+	if req.MemberEpoch == consumer.Join {
+		n += memberCost
 	}
 	return n
 }

@@ -165,6 +165,22 @@ func TestLoadingPartitionHidesOnlyItsOwnGroups(t *testing.T) {
 	}
 }
 
+func TestMembersAmidARebalanceMeetALoad(t *testing.T) {
+	s := newStage(t, Defaults())
+	s.run("join a v=3")
+	s.run("tick 6s")
+	s.c.Unload(s.now, homeOf("g"), &s.out)
+	s.c.Loading(homeOf("g"), offsetsParts)
+	s.lines = nil
+	for _, line := range []string{"sync a", "beat a", "join a v=3"} {
+		s.run(line)
+	}
+	want := "a sync: REBALANCE_IN_PROGRESS |a beat: NONE|a join: COORDINATOR_LOAD_IN_PROGRESS"
+	if got := strings.Join(s.lines, "|"); got != want {
+		t.Error(got)
+	}
+}
+
 // Every version of OffsetFetch gets the same offsets in its own form.
 func TestFetchVersions(t *testing.T) {
 	s := newStage(t, Defaults())

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/engine/coord"
 	"millrace/engine/group/consumer"
 	"millrace/protocol"
 )
@@ -189,5 +190,20 @@ func TestLoadedBeyondTheLimit(t *testing.T) {
 		if s.run("commit at=t-1:1 group=" + group); s.lines[len(s.lines)-1] != "commit: t-1="+want {
 			t.Error(group, s.lines)
 		}
+	}
+}
+
+// No client of Java's tries again after GROUP_MAX_SIZE_REACHED.
+func TestWhoTakesNoMoreMemoryGoesOn(t *testing.T) {
+	s := newStage(t, Defaults())
+	for _, line := range []string{"hb x join group=h", "join a v=3 session=60000", "tick 6s", "sync a assign=a:1"} {
+		s.run(line)
+	}
+	s.c.o.Memory, s.c.allowance, s.lines = 1, coord.Allowance{}, nil
+	for _, line := range []string{"hb x group=h topics=t", "join a v=3 session=60000", "sync a assign=a:2"} {
+		s.run(line)
+	}
+	if got := strings.Join(s.lines, "; "); strings.Contains(got, "MAX_SIZE") {
+		t.Error(got)
 	}
 }

@@ -29,7 +29,7 @@ type removed struct {
 func (r *removal) offsets(g *group, pick func(topic string, n int32, s *slot) bool) {
 	for _, topic := range sortedKeys(g.offsets.topics) {
 		for n, s := range g.offsets.topics[topic].all {
-			if (s.wanted || s.stored) && pick(topic, n, s) {
+			if pick(topic, n, s) {
 				r.removed = append(r.removed, removed{g, g.offsets.reserve(topic, n, true)})
 				r.records = append(r.records, Record{Key: offsetKey(g.name, topic, n)})
 			}
@@ -37,11 +37,10 @@ func (r *removal) offsets(g *group, pick func(topic string, n int32, s *slot) bo
 	}
 }
 
-// pending adds those that only open transactions have so far. It comes before offsets.
+// pending adds those that only open transactions have so far. It comes after offsets.
 func (r *removal) pending(g *group, pick func(topic string, n int32, _ *slot) bool) {
 	for _, at := range slices.SortedFunc(maps.Keys(g.offsets.pending), place.compare) {
-		s := g.offsets.topics[at.topic].at(at.partition)
-		if (s == nil || !s.wanted) && pick(at.topic, at.partition, nil) {
+		if g.offsets.topics[at.topic].at(at.partition) == nil && pick(at.topic, at.partition, nil) {
 			r.removed = append(r.removed, removed{g, g.offsets.reserve(at.topic, at.partition, true)})
 			r.records = append(r.records, Record{Key: offsetKey(g.name, at.topic, at.partition)})
 		}
@@ -142,8 +141,8 @@ func (c *Coordinator) remove(tok Token, name string, version int16) {
 		return
 	}
 	var r removal
-	r.pending(g, anyOffset)
 	r.offsets(g, anyOffset)
+	r.pending(g, anyOffset)
 	r.group(g)
 	r.write(c, p, func(code protocol.Code) { finish(storeError(code)) })
 }
@@ -185,8 +184,8 @@ func (c *Coordinator) DeleteOffsets(now clock.Now, tok Token, req *kmsg.OffsetDe
 		resp.Topics = append(resp.Topics, t)
 	}
 	these := func(topic string, n int32, _ *slot) bool { return chosen[place{topic, n}] }
-	r.pending(g, these)
 	r.offsets(g, these)
+	r.pending(g, these)
 	if len(r.records) == 0 {
 		c.reply(tok, &resp)
 		return
@@ -228,10 +227,10 @@ func (c *Coordinator) TopicsDeleted(now clock.Now, topics []string, out *Effects
 	for _, p := range c.order {
 		var r removal
 		for _, g := range p.list {
-			r.pending(g, these)
 			if g.knowsAny(gone) {
 				r.offsets(g, these)
 			}
+			r.pending(g, these)
 			if len(r.records) >= expireRecords {
 				r.write(c, p, func(protocol.Code) {})
 			}

@@ -59,10 +59,13 @@ func (c *Coordinator) syncing(req *kmsg.SyncGroupRequest) (*group, *member, prot
 	if req.Group == "" {
 		return nil, nil, protocol.InvalidGroupId
 	}
-	_, g, code := c.find(req.Group)
-	if code != protocol.None {
+	p, code := c.home(req.Group)
+	if code == protocol.CoordinatorLoadInProgress { // as Kafka: its consumer throws at that code
+		return nil, nil, protocol.RebalanceInProgress
+	} else if code != protocol.None {
 		return nil, nil, code
 	}
+	g := p.groups[req.Group] // one that is being deleted has no members, whatever comes of that
 	if g == nil || g.state == Empty {
 		return nil, nil, protocol.UnknownMemberId
 	}
@@ -88,6 +91,9 @@ func (g *group) assign(req *kmsg.SyncGroupRequest) {
 			given[a.MemberID] = bytes.Clone(a.MemberAssignment)
 			size += len(a.MemberAssignment)
 		}
+	}
+	for m := g.first; m != nil; m = m.next {
+		size -= len(m.assignment)
 	}
 	if !g.c.spare(size, false) {
 		g.resetAssignment(protocol.GroupMaxSizeReached)
@@ -155,13 +161,15 @@ func (c *Coordinator) heartbeat(req *kmsg.HeartbeatRequest) protocol.Code {
 	if req.Group == "" {
 		return protocol.InvalidGroupId
 	}
-	_, g, code := c.find(req.Group)
+	p, code := c.home(req.Group)
 	switch {
 	case code == protocol.CoordinatorLoadInProgress:
 		return protocol.None // nobody expires while groups load
 	case code != protocol.None:
 		return code
-	case g == nil:
+	}
+	g := p.groups[req.Group]
+	if g == nil {
 		return protocol.UnknownMemberId
 	}
 	m, code := g.check(req.MemberID, req.InstanceID)
