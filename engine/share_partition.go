@@ -282,7 +282,7 @@ func (s *sharePart) store(c *Core, w *share.Write, then func(c *Core, code proto
 		then(c, protocol.None)
 		return
 	}
-	s.write(c, w, func(c *Core, code protocol.Code) {
+	s.writeUntil(c, w, c.now.Mono.Add(writeTriesFor), func(c *Core, code protocol.Code) {
 		if s.gone { // who leads now may have read the state before
 			then(c, protocol.NotLeaderOrFollower)
 			return
@@ -297,11 +297,30 @@ func (s *sharePart) store(c *Core, w *share.Write, then func(c *Core, code proto
 	})
 }
 
-// writeTriesFor is how long a write waits for a coordinator that loads or changes. Java's consumer does not send
-// the acknowledgements of a fetch again.
+// writeTriesFor is how long acknowledgements wait for a coordinator that loads or changes. Java's consumer does
+// not send those of a fetch again.
 const writeTriesFor = 5 * time.Second
 
-// write hands a write to the share coordinator. Later ones may overtake it: they are of other records.
+// writeUntil is write, again and again for acknowledgements. The end of a lock, stored late, would undo what has
+// happened to its records since.
+func (s *sharePart) writeUntil(c *Core, w *share.Write, until clock.Instant, then func(c *Core, code protocol.Code)) {
+	s.write(c, w, func(c *Core, code protocol.Code) {
+		if code != protocol.CoordinatorNotAvailable || !w.Holds || c.now.Mono >= until || c.stopping {
+			then(c, code)
+			return
+		}
+		c.timers.after(c.now.Mono.Add(statePause), func(c *Core) {
+			if s.gone {
+				then(c, code)
+				return
+			}
+			s.rules.Refresh(w)
+			s.writeUntil(c, w, until, then)
+		})
+	})
+}
+
+// write hands a write to the share coordinator.
 func (s *sharePart) write(c *Core, w *share.Write, then func(c *Core, code protocol.Code)) {
 	p := kmsg.NewWriteShareGroupStateRequestTopicPartition()
 	p.Partition, p.StateEpoch, p.LeaderEpoch = s.key.Partition, s.epoch, s.part.epoch
@@ -311,24 +330,9 @@ func (s *sharePart) write(c *Core, w *share.Write, then func(c *Core, code proto
 			FirstOffset: b.First, LastOffset: b.Last, DeliveryState: int8(b.State), DeliveryCount: b.Count,
 		})
 	}
-	s.tryWrite(c, p, c.now.Mono.Add(writeTriesFor), then)
-}
-
-func (s *sharePart) tryWrite(c *Core, p kmsg.WriteShareGroupStateRequestTopicPartition, until clock.Instant,
-	then func(c *Core, code protocol.Code)) {
 	c.toState(&stateCall{api: protocol.WriteShareGroupState, key: s.key, state: p}, func(c *Core, resp kmsg.Response) {
 		code := stateCode(protocol.Code(resp.(*kmsg.WriteShareGroupStateResponse).Topics[0].Partitions[0].ErrorCode))
-		if code != protocol.CoordinatorNotAvailable || c.now.Mono >= until || c.stopping {
-			then(c, code)
-			return
-		}
-		c.timers.after(c.now.Mono.Add(statePause), func(c *Core) {
-			if s.gone {
-				then(c, code)
-			} else {
-				s.tryWrite(c, p, until, then)
-			}
-		})
+		then(c, code)
 	})
 }
 

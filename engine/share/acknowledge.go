@@ -46,7 +46,9 @@ func (p *Partition) Acknowledge(now clock.Instant, member string, acks []Ack, l 
 		changed = p.apply(now, &acks[i], l, changed)
 	}
 	w := p.write(changed)
-	p.advance()
+	if p.advance(); w != nil {
+		w.Holds = true
+	}
 	return w, protocol.None
 }
 

@@ -48,6 +48,7 @@ type Write struct {
 	Start    int64
 	Complete int32 // records in flight that are settled, −1: too many to tell
 	Batches  []Batch
+	Holds    bool // no other write is of its records before Written: it may be overtaken
 }
 
 // Counts are what has happened to records, ever.
@@ -181,16 +182,8 @@ func (p *Partition) write(batches []Batch) *Write {
 	if len(batches) == 0 {
 		return nil
 	}
-	w := &Write{Ticket: p.ticket, Start: p.start}
-	settled := int64(0)
-	for i := range p.spans {
-		if p.spans[i].state.settled() {
-			settled += int64(p.spans[i].size())
-		}
-	}
-	if w.Complete = int32(settled); settled > math.MaxInt32 { // a gap that compaction has left
-		w.Complete = -1
-	}
+	w := &Write{Ticket: p.ticket}
+	p.Refresh(w)
 	for _, b := range batches {
 		if n := len(w.Batches); n > 0 {
 			last := &w.Batches[n-1]
@@ -202,6 +195,20 @@ func (p *Partition) write(batches []Batch) *Write {
 		w.Batches = append(w.Batches, b)
 	}
 	return w
+}
+
+// Refresh has a write tell where the group is now. One that is sent again would else take the start back, to records
+// whose states the coordinator has forgotten.
+func (p *Partition) Refresh(w *Write) {
+	settled := int64(0)
+	for i := range p.spans {
+		if p.spans[i].state.settled() {
+			settled += int64(p.spans[i].size())
+		}
+	}
+	if w.Start, w.Complete = p.start, int32(settled); settled > math.MaxInt32 { // a gap that compaction has left
+		w.Complete = -1
+	}
 }
 
 // Written reports a write: what it changed holds, or is undone. Locks that ended meanwhile are free.

@@ -32,4 +32,5 @@ var Committed = []struct {
 	{"cluster", 271, "a partition was frozen for its move while its leader answered a follower: a panic"},
 	{"cluster", 90, "a replaced coordinator refused a static member that had left at its successor"},
 	{"cluster", 467, "a leader took itself for damaged because the log of a follower ended in a gap"},
+	{"cluster", 93, "a share state's write that was sent again took the start back"},
 }
