@@ -128,30 +128,23 @@ func (i *importer) locks() (unlock func(), err error) {
 	return func() { _ = mine() }, nil
 }
 
-// content is what the target has, but for its lock and what a mount point has.
-func (i *importer) content() ([]fs.DirEntry, error) {
-	entries, err := os.ReadDir(i.to)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
-		return e.Name() == "lock" || e.Name() == "lost+found"
-	}), err
-}
-
+// mustBeEmpty passes over the lock of an earlier try, and what a mount point has.
 func (i *importer) mustBeEmpty() error {
-	entries, err := i.content()
-	if len(entries) > 0 {
+	entries, err := os.ReadDir(i.to)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	other := func(e fs.DirEntry) bool { return e.Name() != "lock" && e.Name() != "lost+found" }
+	if slices.ContainsFunc(entries, other) {
 		return fmt.Errorf("%s is not empty: import makes a data directory of its own", i.to)
 	}
-	return err
+	return nil
 }
 
-// undo removes the folders that the import has made, so that it can be tried again.
-func (i *importer) undo() error {
-	entries, err := i.content()
-	for _, e := range entries {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(i.to, e.Name())))
+// undo removes the folders that an import makes, so that it can be tried again.
+func (i *importer) undo() (err error) {
+	for _, name := range []string{"log", "journal", "checkpoint", "raft"} {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(i.to, name)))
 	}
 	return err
 }
