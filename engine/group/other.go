@@ -28,6 +28,7 @@ func (s *consumers) types() (group, protocol string) { return consumerKind, cons
 func (s *consumers) state() string                   { return s.group.State().String() }
 func (s *consumers) subscribes(topic string) bool    { return s.group.Subscribes(topic) }
 
+// resume waits for no helper any more: what came from them meanwhile was dropped.
 func (s *consumers) resume() { s.group.Undo(nil) }
 
 func (s *consumers) count() int {
