@@ -238,7 +238,7 @@ func (g *group) become(s *plugged) bool {
 		s = g.home.replace(g, g.name).plugged
 	}
 	s.g.other = s
-	s.resume()
+	s.loaded()
 	return true
 }
 

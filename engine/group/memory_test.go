@@ -196,13 +196,9 @@ func TestLoadedBeyondTheLimit(t *testing.T) {
 // No client of Java's tries again after GROUP_MAX_SIZE_REACHED.
 func TestWhoTakesNoMoreMemoryGoesOn(t *testing.T) {
 	s := newStage(t, Defaults())
-	for _, line := range []string{"hb x join group=h", "join a v=3 session=60000", "tick 6s", "sync a assign=a:1"} {
-		s.run(line)
-	}
+	s.run("hb x join group=h", "join a v=3 session=60000", "tick 6s", "sync a assign=a:1")
 	s.c.o.Memory, s.c.allowance, s.lines = 1, coord.Allowance{}, nil
-	for _, line := range []string{"hb x group=h topics=t", "join a v=3 session=60000", "sync a assign=a:2"} {
-		s.run(line)
-	}
+	s.run("hb x group=h topics=t", "join a v=3 session=60000", "sync a assign=a:2")
 	if got := strings.Join(s.lines, "; "); strings.Contains(got, "MAX_SIZE") {
 		t.Error(got)
 	}

@@ -16,7 +16,7 @@ type other interface {
 	keys() [][]byte // of all records
 	busy() bool     // a batch is on its way
 	rest()          // stops all timers
-	resume()        // goes on from what is stored, as after a load
+	loaded()        // goes on from what is stored, as after a load
 	settled() bool
 	wait(again func() func()) bool
 	vacate(j *joining)
@@ -28,8 +28,8 @@ func (s *consumers) types() (group, protocol string) { return consumerKind, cons
 func (s *consumers) state() string                   { return s.group.State().String() }
 func (s *consumers) subscribes(topic string) bool    { return s.group.Subscribes(topic) }
 
-// resume waits for no helper any more: what came from them meanwhile was dropped.
-func (s *consumers) resume() { s.group.Undo(nil) }
+// loaded waits for no helper any more: what came from them meanwhile was dropped.
+func (s *consumers) loaded() { s.group.Undo(nil) }
 
 func (s *consumers) count() int {
 	members, _ := s.group.Len()
@@ -70,7 +70,7 @@ func (s *plugged) rest() {
 	clear(s.timers)
 }
 
-func (s *plugged) resume() {
+func (s *plugged) loaded() {
 	t := &Turn{Now: s.g.c.now}
 	s.members.Loaded(t)
 	s.set(t)

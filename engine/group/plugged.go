@@ -195,7 +195,7 @@ func (s *plugged) end() (undo func(from int), whole bool) {
 		for i := len(t.undo) - 1; i >= from; i-- { // a new group is undone from the first
 			t.undo[i].run()
 		}
-		s.resume()
+		s.loaded()
 	}, s.fresh
 }
 

@@ -94,7 +94,7 @@ func (p *partition) left(g *group, kept bool) {
 	case p.gone:
 	case kept:
 		if p.insert(g); g.other != nil {
-			g.other.resume()
+			g.other.loaded()
 		}
 	case !g.offsets.none():
 		g.c.newGroup(p, g.name).inherit(g.offsets)

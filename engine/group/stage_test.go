@@ -53,7 +53,13 @@ func (s *stage) id(a args, who string) string {
 	return s.ids[who]
 }
 
-func (s *stage) run(line string) {
+func (s *stage) run(lines ...string) {
+	for _, line := range lines {
+		s.obey(line)
+	}
+}
+
+func (s *stage) obey(line string) {
 	words := strings.Fields(line)
 	a := args{}
 	var plain []string

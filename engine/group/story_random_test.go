@@ -49,10 +49,8 @@ func TestRandomStories(t *testing.T) {
 		r, s := rand.New(rand.NewPCG(seed, 3)), newStage(t, Defaults())
 		told = told[:0]
 		run := func(lines ...string) (last string) {
-			for _, line := range lines {
-				told = append(told, line)
-				s.run(line)
-			}
+			told = append(told, lines...)
+			s.run(lines...)
 			return strings.Join(s.lines[max(len(s.lines)-1, 0):], "")
 		}
 		kind := func() string {
