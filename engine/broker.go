@@ -64,6 +64,9 @@ type Broker struct {
 // OpenQuorum starts the metadata quorum of a data directory. That of a broker with peers is a raftmeta.Peers.
 type OpenQuorum func(o QuorumOptions) (raftmeta.Quorum, error)
 
+// QuorumDir is where a data directory has the log and the snapshots of the metadata.
+func QuorumDir(dataDir string) string { return filepath.Join(dataDir, "raft") }
+
 // QuorumOptions are what the broker has for it.
 type QuorumOptions struct {
 	Dir     string
@@ -170,7 +173,7 @@ func (b *Broker) openQuorum(open OpenQuorum) error {
 	if err := b.mustBeInOrder(); err != nil {
 		return err
 	}
-	o := QuorumOptions{Dir: filepath.Join(b.cfg.DataDir, "raft"), OnImage: b.publish, OnFatal: b.fail}
+	o := QuorumOptions{Dir: QuorumDir(b.cfg.DataDir), OnImage: b.publish, OnFatal: b.fail}
 	if b.cfg.Cluster.Size > 0 { // peers are not to hear of a directory that is another's
 		if err := b.knownAs(&o); err != nil {
 			return err

@@ -24,6 +24,9 @@ import (
 	"millrace/raftmeta"
 	"millrace/raftmeta/configdef"
 	"millrace/raftmeta/hraft"
+	"millrace/segment/journal"
+	"millrace/segment/manifest"
+	"millrace/segment/partdir"
 
 	"github.com/spf13/cobra"
 )
@@ -143,8 +146,8 @@ func (i *importer) mustBeEmpty() error {
 
 // undo removes the folders that an import makes, so that it can be tried again.
 func (i *importer) undo() (err error) {
-	for _, name := range []string{"log", "journal", "checkpoint", "raft"} {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(i.to, name)))
+	for _, dir := range []string{partdir.Root(i.to), journal.Dir(i.to), manifest.Dir(i.to), engine.QuorumDir(i.to)} {
+		err = errors.Join(err, os.RemoveAll(dir))
 	}
 	return err
 }
@@ -152,7 +155,7 @@ func (i *importer) undo() (err error) {
 // agree founds the cluster with the source's id and topics.
 func (i *importer) agree() error {
 	q, err := hraft.Open(hraft.Options{
-		Dir: filepath.Join(i.to, "raft"), Node: protocol.NodeID(i.node),
+		Dir: engine.QuorumDir(i.to), Node: protocol.NodeID(i.node),
 		Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

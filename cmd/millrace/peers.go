@@ -206,7 +206,7 @@ func recoverCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&sure, "others-are-lost", false,
 		"confirms that the lost voters' data will never be used again")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		dir := filepath.Join(data, "raft")
+		dir := engine.QuorumDir(data)
 		if !sure {
 			return cli.Usage("this is for when a majority's data is gone for good: say so with --others-are-lost")
 		}

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 
+	"millrace/engine"
 	"millrace/internal/cli"
 	"millrace/internal/vfs"
 	"millrace/raftmeta/hraft"
@@ -75,7 +76,7 @@ func shareFiles(limit uint64, cores int) (segments, connections int, err error) 
 
 // checkDisk refuses to begin a data directory where it could not be gone on with.
 func checkDisk(dir string, cores int, space func(dir string) (vfs.Space, error)) error {
-	if _, err := os.Stat(filepath.Join(dir, "raft")); err == nil {
+	if _, err := os.Stat(engine.QuorumDir(dir)); err == nil {
 		return nil // begun: whoever has data must be able to get at it
 	}
 	need := hraft.MinFree + segment.StartRoom(cores) + firstTopics
