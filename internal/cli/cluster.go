@@ -125,14 +125,10 @@ const leadersWait = 3 * time.Second
 
 // setAside names the partitions whose leaders cannot use their files: the metadata of those looks whole.
 func (a *App) setAside(ctx context.Context, m *kmsg.MetadataResponse, warnings io.Writer) []string {
-	led := map[int32]map[string][]int32{}
+	led := map[int32][]place{}
 	for i := range m.Topics {
-		name := deref(m.Topics[i].Topic)
 		for _, p := range m.Topics[i].Partitions {
-			if led[p.Leader] == nil {
-				led[p.Leader] = map[string][]int32{}
-			}
-			led[p.Leader][name] = append(led[p.Leader][name], p.Partition)
+			led[p.Leader] = append(led[p.Leader], place{deref(m.Topics[i].Topic), p.Partition})
 		}
 	}
 	delete(led, -1)
@@ -147,7 +143,7 @@ func (a *App) setAside(ctx context.Context, m *kmsg.MetadataResponse, warnings i
 	var wg sync.WaitGroup
 	for id, places := range led {
 		wg.Go(func() {
-			resp, err := offsetsRequest(places, earliest).RequestWith(ctx, cl.Broker(int(id)))
+			resp, err := offsetsRequest(byTopic(slices.Values(places)), earliest).RequestWith(ctx, cl.Broker(int(id)))
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {

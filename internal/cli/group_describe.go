@@ -133,7 +133,7 @@ func (a *App) groupDetail(ctx context.Context, group string) (*groupDetail, erro
 	}
 	d := &groupDetail{
 		Group: group, State: g.state, Balancer: g.balancer, Members: g.members,
-		Coordinator: a.coordinator(ctx, group), Offsets: []lagRow{},
+		Coordinator: g.coordinator, Offsets: []lagRow{},
 	}
 	for topic, parts := range places {
 		for _, p := range parts {

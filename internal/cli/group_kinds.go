@@ -17,6 +17,8 @@ type groupView struct {
 	members  int
 	owners   map[place]owner // of a share group: one of them
 	shared   bool            // it is a share group
+
+	coordinator *int32 // nil: the brokers do not say
 }
 
 // describeGroup asks the coordinator of one group; the state dead says that it does not exist.
@@ -28,15 +30,15 @@ func (a *App) describeGroup(ctx context.Context, group string) (*groupView, erro
 	if len(resp.Groups) != 1 {
 		return nil, Failed("DescribeGroups: asked for 1 group, got %d", len(resp.Groups))
 	}
+	v := &groupView{state: dead, owners: map[place]owner{}, coordinator: a.coordinator(ctx, group)}
 	if g := &resp.Groups[0]; g.ErrorCode != kerr.GroupIDNotFound.Code && g.State != dead {
-		return &groupView{state: g.State, balancer: g.Protocol, members: len(g.Members), owners: assigned(g)},
-			Refused("group "+group, g.ErrorCode, g.ErrorMessage)
+		v.state, v.balancer, v.members, v.owners = g.State, g.Protocol, len(g.Members), assigned(g)
+		return v, Refused("group "+group, g.ErrorCode, g.ErrorMessage)
 	}
-	listed, err := a.groupsBeside(ctx, group)
+	listed, err := a.groupsAt(ctx, v.coordinator)
 	if err != nil {
 		return nil, err
 	}
-	v := &groupView{state: dead, owners: map[place]owner{}}
 	for _, g := range listed.Groups {
 		switch {
 		case g.Group != group:
@@ -51,10 +53,10 @@ func (a *App) describeGroup(ctx context.Context, group string) (*groupView, erro
 	return v, Refused("group "+group, listed.ErrorCode, nil) // a list that is not whole does not say that it is dead
 }
 
-// groupsBeside lists the groups at the coordinator of one: other brokers may be down.
-func (a *App) groupsBeside(ctx context.Context, group string) (*kmsg.ListGroupsResponse, error) {
+// groupsAt lists the groups of one broker, if it is known and answers: others may be down.
+func (a *App) groupsAt(ctx context.Context, id *int32) (*kmsg.ListGroupsResponse, error) {
 	req := kmsg.NewPtrListGroupsRequest()
-	if id := a.coordinator(ctx, group); id != nil {
+	if id != nil {
 		cl, err := a.client(ctx)
 		if err != nil {
 			return nil, err
