@@ -87,7 +87,6 @@ func (r *run) follow(ctx context.Context, why string) {
 		case !to.whole() && wait < time.Second:
 			continue
 		}
-		r.deal(to)
 		aged, was := r.aged.Swap(false), r.routing.Load()
 		if aged {
 			if firsts, err := cluster.Offsets(ctx, r.admin, r.w, -2); err == nil {
@@ -95,6 +94,7 @@ func (r *run) follow(ctx context.Context, why string) {
 			}
 		}
 		if aged || !slices.Equal(to.brokers, was.brokers) || !slices.Equal(to.leaders, was.leaders) {
+			r.deal(to)
 			r.routing.Store(to)
 			r.generation.Add(1) // every lane pauses for that
 		}
