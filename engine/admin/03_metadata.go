@@ -1,6 +1,9 @@
 package admin
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/request"
@@ -10,6 +13,9 @@ import (
 
 // autoCreateMax bounds how many topics one Metadata request may create.
 const autoCreateMax = 1000
+
+// metadataKnowsListeners is the first version of Metadata that gets LISTENER_NOT_FOUND.
+const metadataKnowsListeners = 6
 
 // Metadata tells brokers, topics and partitions, and creates topics that are asked for
 // and absent, where that is allowed. It answers when they exist, so that no client
@@ -73,7 +79,7 @@ func (k *Cluster) missingTopics(req *kmsg.MetadataRequest, may bool) (names []st
 }
 
 func (k *Cluster) answerMetadata(rq *request.Request, req *kmsg.MetadataRequest, refused map[string]protocol.Code) {
-	img := k.core.Image()
+	img := k.view(rq.Session)
 	all := req.Topics == nil && rq.Version >= 1 || rq.Version == 0 && len(req.Topics) == 0
 	resp := kmsg.NewPtrMetadataResponse()
 	for _, n := range k.nodes(rq, false) {
@@ -110,7 +116,7 @@ func (k *Cluster) answerMetadata(rq *request.Request, req *kmsg.MetadataRequest,
 
 // metadataAsk makes the topics of one answer; it only reads immutable data.
 type metadataAsk struct {
-	img        *raftmeta.Image
+	img        view
 	version    int16
 	operations int32
 	refused    map[string]protocol.Code
@@ -204,11 +210,17 @@ func (a *metadataAsk) topic(t *raftmeta.Topic) kmsg.MetadataResponseTopic {
 	for i := range t.Partitions {
 		p, rp := &t.Partitions[i], &rt.Partitions[i]
 		rp.Default()
-		rp.Partition, rp.Leader, rp.LeaderEpoch = int32(i), p.Leader, p.LeaderEpoch
-		rp.Replicas, rp.ISR, rp.OfflineReplicas = p.Replicas, p.ISR, offline(a.img, p)
-		if p.Leader < 0 {
-			rp.ErrorCode = int16(protocol.LeaderNotAvailable)
+		leader, code := a.img.leader(p)
+		if code == protocol.ListenerNotFound && a.version < metadataKnowsListeners {
+			code = protocol.LeaderNotAvailable
 		}
+		rp.Replicas, rp.ISR, rp.OfflineReplicas = p.Replicas, p.ISR, a.img.offline(p)
+		if a.version == 0 && len(rp.OfflineReplicas) > 0 { // its clients look up every replica among the brokers
+			rp.Replicas = slices.DeleteFunc(slices.Clone(p.Replicas), a.img.away)
+			rp.ISR = slices.DeleteFunc(slices.Clone(p.ISR), a.img.away)
+			code = cmp.Or(code, protocol.ReplicaNotAvailable)
+		}
+		rp.Partition, rp.Leader, rp.LeaderEpoch, rp.ErrorCode = int32(i), leader, p.LeaderEpoch, int16(code)
 	}
 	return rt
 }

@@ -71,13 +71,3 @@ func leads(img *raftmeta.Image, node protocol.NodeID) bool {
 	}
 	return false
 }
-
-// offline are the replicas of a partition whose brokers are fenced, or gone.
-func offline(img *raftmeta.Image, p *raftmeta.Partition) (list []protocol.NodeID) {
-	for _, id := range p.Replicas {
-		if b := img.Broker(id); b == nil || b.Fenced {
-			list = append(list, id)
-		}
-	}
-	return list
-}

@@ -12,8 +12,8 @@ import (
 
 // DescribeTopicPartitions is Metadata in pages, by topic name (KIP-966).
 func (k *Cluster) DescribeTopicPartitions(rq *request.Request, req *kmsg.DescribeTopicPartitionsRequest) {
-	img := k.core.Image()
-	names := topicNames(req, img)
+	img := k.view(rq.Session)
+	names := topicNames(req, img.Image)
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	from := int32(0)
 	if cur := req.Cursor; cur != nil {
@@ -28,7 +28,7 @@ func (k *Cluster) DescribeTopicPartitions(rq *request.Request, req *kmsg.Describ
 			from = cur.Partition
 		}
 	}
-	most := k.Configs.Int64(img, "max.request.partition.size.limit")
+	most := k.Configs.Int64(img.Image, "max.request.partition.size.limit")
 	left := int(max(min(int64(req.ResponsePartitionLimit), most), 1))
 	rq.AnswerFrom(min(left, img.PartitionCount()), func() kmsg.Response {
 		fillPage(resp, img, names, from, left)
@@ -68,7 +68,7 @@ func refuseCursor(resp *kmsg.DescribeTopicPartitionsResponse, names []string) {
 }
 
 // fillPage adds topics until no partition is left of the limit, then a cursor.
-func fillPage(resp *kmsg.DescribeTopicPartitionsResponse, img *raftmeta.Image, names []string,
+func fillPage(resp *kmsg.DescribeTopicPartitionsResponse, img view, names []string,
 	from int32, left int) {
 	for _, name := range names {
 		t := img.Topic(name)
@@ -108,13 +108,12 @@ func cursorAt(topic string, partition int32) *kmsg.DescribeTopicPartitionsRespon
 	return &cur
 }
 
-func describedPartition(
-	img *raftmeta.Image, t *raftmeta.Topic, i int,
-) kmsg.DescribeTopicPartitionsResponseTopicPartition {
+func describedPartition(img view, t *raftmeta.Topic, i int) kmsg.DescribeTopicPartitionsResponseTopicPartition {
 	p := &t.Partitions[i]
 	rp := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-	rp.Partition, rp.LeaderID, rp.LeaderEpoch = int32(i), p.Leader, p.LeaderEpoch
-	rp.Replicas, rp.ISR, rp.OfflineReplicas = p.Replicas, p.ISR, offline(img, p)
+	rp.Partition, rp.LeaderEpoch = int32(i), p.LeaderEpoch
+	rp.LeaderID, _ = img.leader(p)
+	rp.Replicas, rp.ISR, rp.OfflineReplicas = p.Replicas, p.ISR, img.offline(p)
 	rp.EligibleLeaderReplicas, rp.LastKnownELR = []int32{}, []int32{}
 	rp.EligibleLeaderReplicas = append(rp.EligibleLeaderReplicas, p.ELR...)
 	rp.LastKnownELR = append(rp.LastKnownELR, p.LastKnownELR...)

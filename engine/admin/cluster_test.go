@@ -49,7 +49,7 @@ func TestPagesShowEverythingOnce(t *testing.T) {
 		names, from := topicNames(&kmsg.DescribeTopicPartitionsRequest{}, img), int32(0)
 		for pages := 0; ; pages++ {
 			resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
-			fillPage(resp, img, names, from, limit)
+			fillPage(resp, view{Image: img}, names, from, limit)
 			n := 0
 			for _, rt := range resp.Topics {
 				for _, p := range rt.Partitions {
@@ -77,7 +77,7 @@ func TestPagesShowEverythingOnce(t *testing.T) {
 
 func TestPageOfUnknownTopics(t *testing.T) {
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
-	fillPage(resp, someImage(t, 2), []string{"a b", "nope", "t00"}, 0, 10)
+	fillPage(resp, view{Image: someImage(t, 2)}, []string{"a b", "nope", "t00"}, 0, 10)
 	var codes []int16
 	for _, rt := range resp.Topics {
 		codes = append(codes, rt.ErrorCode)
@@ -110,7 +110,7 @@ func TestMetadataTopics(t *testing.T) {
 		{"refused", 9, []kmsg.MetadataRequestTopic{name("ref")}, []protocol.Code{protocol.PolicyViolation}},
 		{"raced", 9, []kmsg.MetadataRequestTopic{name("raced")}, []protocol.Code{protocol.UnknownTopicOrPartition}},
 	} {
-		a := metadataAsk{img: img, version: c.version, operations: noOperations, refused: map[string]protocol.Code{
+		a := metadataAsk{img: view{Image: img}, version: c.version, operations: noOperations, refused: map[string]protocol.Code{
 			"ref": protocol.PolicyViolation, "raced": protocol.TopicAlreadyExists}}
 		var codes []protocol.Code
 		for _, rt := range a.topics(c.ask) {
@@ -123,7 +123,7 @@ func TestMetadataTopics(t *testing.T) {
 			t.Errorf("%s: %v, want %v", c.about, codes, c.want)
 		}
 	}
-	a := metadataAsk{img: img}
+	a := metadataAsk{img: view{Image: img}}
 	if n := a.size([]kmsg.MetadataRequestTopic{name("t01"), name("t02"), name("x")}); n != 3+2+3 {
 		t.Errorf("size %d", n)
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -117,6 +118,40 @@ func TestCommandsBesideABrokerOutOfReach(t *testing.T) {
 	p.prints(t, "topic describe t", 0, "BROKER_NOT_AVAILABLE")
 	p.prints(t, "group describe "+group, 0, "BROKER_NOT_AVAILABLE")
 	p.prints(t, "txn blocking", 1, "broker 3 does not answer: connection refused")
+}
+
+// While a listener is rolled out, its clients are told of no leader that they cannot find.
+func TestLeadersThatLackTheListener(t *testing.T) {
+	c := planTrio(t)
+	other := &brokers.Node{Addr: fmt.Sprint("127.0.0.1:", process.FreePort())}
+	c.Nodes[2].Args = []string{"--listen", "OTHER://" + other.Addr,
+		"--set", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT"}
+	c.start().do("topic create t -p 3 -r 3")
+	must(t, c.Whole(t.Context()))
+	for version, want := range map[int16]string{
+		0:  "[-1 5 1 0 -1 5 1 0 3 9 1 0]", // leader, code, replicas, those offline
+		5:  "[-1 5 3 2 -1 5 3 2 3 0 3 2]",
+		12: "[-1 72 3 2 -1 72 3 2 3 0 3 2]",
+	} {
+		m, err := brokers.Ask[*kmsg.MetadataResponse](other, &kmsg.MetadataRequest{
+			Version: version, Topics: []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("t")}}})
+		must(t, err)
+		var got []string
+		for _, p := range m.Topics[0].Partitions {
+			got = append(got, fmt.Sprint(p.Leader, p.ErrorCode, len(p.Replicas), len(p.OfflineReplicas)))
+		}
+		if slices.Sort(got); fmt.Sprint(got) != want {
+			t.Errorf("version %d: %q", version, got)
+		}
+	}
+	d, err := brokers.Ask[*kmsg.DescribeTopicPartitionsResponse](other, &kmsg.DescribeTopicPartitionsRequest{
+		Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "t"}}, ResponsePartitionLimit: 3})
+	must(t, err)
+	for _, p := range d.Topics[0].Partitions {
+		if p.LeaderID != 3 && p.LeaderID != -1 || len(p.OfflineReplicas) != 2 {
+			t.Errorf("described: %+v", p)
+		}
+	}
 }
 
 func TestLagOfShareGroupsInACluster(t *testing.T) {
