@@ -18,6 +18,9 @@ const (
 	coordinatorShare       = 2 // of a partition for a share group: GROUP:TOPIC-ID:PARTITION
 )
 
+// findsShares is the first version of FindCoordinator that knows coordinatorShare (KIP-932).
+const findsShares = 6
+
 // coordinatorFor serves a kind, nil: there is none.
 func (c *Core) coordinatorFor(kind int8) *coordinator {
 	switch kind {
@@ -38,7 +41,8 @@ func (c *Core) findCoordinator(rq *request.Request, req *kmsg.FindCoordinatorReq
 		_, ok := state.ParseKey(key)
 		return !ok
 	}
-	if co == nil || req.CoordinatorType == coordinatorShare && slices.ContainsFunc(req.CoordinatorKeys, bad) {
+	shared := req.CoordinatorType == coordinatorShare
+	if co == nil || shared && (rq.Version < findsShares || slices.ContainsFunc(req.CoordinatorKeys, bad)) {
 		rq.Answer(c.coordinators(rq, req, protocol.InvalidRequest))
 		return
 	}

@@ -55,7 +55,7 @@ type Request struct {
 }
 
 // Decode makes a request of a frame; nil: it cannot be read, and its connection ends. The handler may
-// keep what is decoded for as long as it likes.
+// keep what is decoded for as long as it likes, but for an OffsetCommit, whose memory is used again after the answer.
 func (c *Core) Decode(f *conn.Frame) *Request {
 	if f.Key == protocol.OffsetCommit && len(f.Body) <= hot.CommitMax {
 		return c.decodeCommit(f)
