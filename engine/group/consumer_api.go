@@ -62,7 +62,7 @@ func (c *Coordinator) consumerHeartbeat(tok Token, client consumer.Client,
 	case s == nil && (req.MemberEpoch != consumer.Join || g != nil && g.other != nil):
 		code = protocol.GroupIdNotFound
 	case !c.spare(heartbeatSize(s, req), g == nil):
-		code = protocol.GroupMaxSizeReached
+		code = noMemory(g == nil)
 	}
 	if code != protocol.None {
 		refuse(code, "")

@@ -77,7 +77,7 @@ func (c *Coordinator) join(j *joining) {
 		return
 	}
 	if !c.spareJoin(g, req) {
-		c.refuseJoin(j, req.MemberID, protocol.GroupMaxSizeReached)
+		c.refuseJoin(j, req.MemberID, noMemory(isNew))
 		return
 	}
 	if isNew {

@@ -1,6 +1,10 @@
 package group
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/protocol"
+)
 
 // What groups hold of the heap is charged by estimate and bounded, since whoever reaches the
 // broker can make groups. Offsets and members that are loaded are charged and never refused.
@@ -65,6 +69,15 @@ func (c *Coordinator) spare(n int, isNew bool) bool {
 		c.full, c.tellFull = 0, c.now.Mono.Add(tellEvery)
 	}
 	return false
+}
+
+// noMemory is the code for who was not spared any. An application that begins is told why, and gives up; one that runs
+// tries again, as no client of Java's does after GROUP_MAX_SIZE_REACHED.
+func noMemory(begins bool) protocol.Code {
+	if begins {
+		return protocol.GroupMaxSizeReached
+	}
+	return protocol.CoordinatorNotAvailable
 }
 
 // spareJoin is spare for a member, g is nil for that of a new group.

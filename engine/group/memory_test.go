@@ -20,12 +20,12 @@ import (
 func TestMemoryIsBounded(t *testing.T) {
 	large := strings.Repeat("m", 4000)
 	for _, flood := range []struct{ what, line, code string }{
-		{"commits by new groups", "commit group=g%d at=t-0:1 metadata=2000", "GROUP_MAX_SIZE_REACHED"},
-		{"offsets of one group", "commit group=x at=t-%d:1 metadata=2000", "GROUP_MAX_SIZE_REACHED"},
+		{"commits by new groups", "commit group=g%d at=t-0:1 metadata=2000", "COORDINATOR_NOT_AVAILABLE"},
+		{"offsets of one group", "commit group=x at=t-%d:1 metadata=2000", "COORDINATOR_NOT_AVAILABLE"},
 		{"members without an id", "join m%d group=g%d raw=" + large, "GROUP_MAX_SIZE_REACHED"},
 		{"ids of one group", "join m%d group=x", "COORDINATOR_NOT_AVAILABLE"},
 		{"static members", "join m%d group=g%d instance=i raw=" + large, "GROUP_MAX_SIZE_REACHED"},
-		{"static members of one group", "join m%d group=x instance=i%d raw=" + large, "GROUP_MAX_SIZE_REACHED"},
+		{"static members of one group", "join m%d group=x instance=i%d raw=" + large, "COORDINATOR_NOT_AVAILABLE"},
 		{"old members", "join m%d group=g%d v=3 raw=" + large, "GROUP_MAX_SIZE_REACHED"},
 	} {
 		t.Run(flood.what, func(t *testing.T) {
@@ -185,7 +185,7 @@ func TestLoadedBeyondTheLimit(t *testing.T) {
 	}
 	s.o.Memory = 100_000
 	s.run("restart")
-	for group, want := range map[string]string{"g1": "NONE", "new": "GROUP_MAX_SIZE_REACHED"} {
+	for group, want := range map[string]string{"g1": "NONE", "new": "COORDINATOR_NOT_AVAILABLE"} {
 		s.lines = nil
 		if s.run("commit at=t-1:1 group=" + group); s.lines[len(s.lines)-1] != "commit: t-1="+want {
 			t.Error(group, s.lines)
@@ -193,13 +193,32 @@ func TestLoadedBeyondTheLimit(t *testing.T) {
 	}
 }
 
-// No client of Java's tries again after GROUP_MAX_SIZE_REACHED.
 func TestWhoTakesNoMoreMemoryGoesOn(t *testing.T) {
 	s := newStage(t, Defaults())
 	s.run("hb x join group=h", "join a v=3 session=60000", "tick 6s", "sync a assign=a:1")
 	s.c.o.Memory, s.c.allowance, s.lines = 1, coord.Allowance{}, nil
 	s.run("hb x group=h topics=t", "join a v=3 session=60000", "sync a assign=a:2")
-	if got := strings.Join(s.lines, "; "); strings.Contains(got, "MAX_SIZE") {
+	if got := strings.Join(s.lines, "; "); strings.Count(got, "NONE") != 3 {
 		t.Error(got)
+	}
+}
+
+// No client of Java's tries again after GROUP_MAX_SIZE_REACHED.
+func TestOnlyWhoBeginsIsToldToGiveUp(t *testing.T) {
+	const again, end = "COORDINATOR_NOT_AVAILABLE", "GROUP_MAX_SIZE_REACHED"
+	for line, want := range map[string]string{
+		"join b v=3": again, "sync a assign=a:longer": again, "commit group=h at=t-0:1": again,
+		"hb y join group=h": again, "hb x group=h topics=t,u": again,
+		"join b group=new": end, "hb y join group=new": end,
+	} {
+		s := newStage(t, Defaults())
+		s.run("hb x join group=h", "join a v=3 session=60000", "tick 6s")
+		if strings.HasPrefix(line, "commit") {
+			s.run("hb x leave group=h")
+		}
+		s.c.o.Memory, s.c.allowance, s.lines = 1, coord.Allowance{}, nil
+		if s.run(line); !strings.Contains(strings.Join(s.lines, "; "), want) {
+			t.Error(line, s.lines)
+		}
 	}
 }

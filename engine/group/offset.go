@@ -32,7 +32,7 @@ func (c *Coordinator) Commit(now clock.Now, tok Token, req *kmsg.OffsetCommitReq
 	}
 	g, code := c.committing(req)
 	if code == protocol.None && !g.spareCommit(req, resp, false) {
-		code = protocol.GroupMaxSizeReached
+		code = noMemory(false)
 		g.forgetIfBlank()
 	}
 	if code != protocol.None {

@@ -28,7 +28,7 @@ func (c *Coordinator) CommitInTxn(now clock.Now, tok Token, txn coord.Txn, req *
 	}
 	g, code := c.committingInTxn(plain)
 	if code == protocol.None && !g.spareCommit(plain, resp, true) {
-		code = protocol.GroupMaxSizeReached
+		code = noMemory(false)
 		g.forgetIfBlank()
 	}
 	if code == protocol.CoordinatorLoadInProgress && req.Version < txnKnowsLoading {

@@ -64,7 +64,7 @@ func (c *Coordinator) serve(tok Token, a Ask) {
 	case s == nil && !(a.Create && (g == nil || g.yields(kind))):
 		code = protocol.GroupIdNotFound
 	case a.Create && !c.spare(memberCost, g == nil):
-		code = protocol.GroupMaxSizeReached
+		code = noMemory(g == nil)
 	}
 	if code != protocol.None {
 		c.reply(tok, a.Refuse(version, code))

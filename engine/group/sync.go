@@ -96,7 +96,7 @@ func (g *group) assign(req *kmsg.SyncGroupRequest) {
 		size -= len(m.assignment)
 	}
 	if !g.c.spare(size, false) {
-		g.resetAssignment(protocol.GroupMaxSizeReached)
+		g.resetAssignment(noMemory(false))
 		g.prepare("there is no memory for the assignment")
 		return
 	}
