@@ -116,7 +116,8 @@ func (g *group) spareCommit(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetComm
 			if s := slots.at(p.Partition); pending {
 				n += size + pendingOffsetCost + g.offsets.key
 			} else if s != nil {
-				n += max(size-len(s.metadata), 0) // no credit: a request can name a partition again and again
+				// No credit, and a long name counts for the record: a request can name a partition again and again.
+				n += max(size-len(s.metadata), 0) + g.offsets.key
 			} else {
 				n += size + slotCost + g.offsets.key
 			}

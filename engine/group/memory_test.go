@@ -222,3 +222,13 @@ func TestOnlyWhoBeginsIsToldToGiveUp(t *testing.T) {
 		}
 	}
 }
+
+// Each entry of a commit has a record with the name of the group.
+func TestRepeatedCommitsOfALongNameAreBounded(t *testing.T) {
+	s, commit := newStage(t, Defaults()), "commit group="+strings.Repeat("g", 30_000)+" at=t-0:1"
+	s.c.o.Memory = 1 << 20
+	s.run(commit, commit+strings.Repeat(",t-0:2", 100))
+	if last := s.lines[len(s.lines)-1]; !strings.Contains(last, "t-0=COORDINATOR_NOT_AVAILABLE") {
+		t.Error(last)
+	}
+}

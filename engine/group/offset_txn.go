@@ -20,8 +20,12 @@ func (c *Coordinator) CommitInTxn(now clock.Now, tok Token, txn coord.Txn, req *
 	c.begin(now, out)
 	plain := ofTxn(req)
 	resp := plain.ResponseKind().(*kmsg.OffsetCommitResponse)
-	answer := func() { c.reply(tok, inTxn(req, resp)) }
 	valid := c.resolveCommits(plain, resp)
+	showRepeats := hideRepeats(resp)
+	answer := func() {
+		showRepeats()
+		c.reply(tok, inTxn(req, resp))
+	}
 	if valid == 0 {
 		answer()
 		return
@@ -57,6 +61,28 @@ func (c *Coordinator) CommitInTxn(now clock.Now, tok Token, txn coord.Txn, req *
 		answer()
 	})
 	c.out.Appends[len(c.out.Appends)-1].Txn = txn
+}
+
+// hideRepeats leaves only the last entry of each partition without a code: every pending offset is compared with all
+// others of its partition. show gives the earlier ones the code that the last has come to.
+func hideRepeats(resp *kmsg.OffsetCommitResponse) (show func()) {
+	last, earlier := map[place]*int16{}, map[*int16]place{}
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		for j := range t.Partitions {
+			if code, at := &t.Partitions[j].ErrorCode, (place{t.Topic, t.Partitions[j].Partition}); *code == 0 {
+				if was := last[at]; was != nil {
+					*was, earlier[was] = int16(protocol.InvalidRequest), at
+				}
+				last[at] = code
+			}
+		}
+	}
+	return func() {
+		for code, at := range earlier {
+			*code = *last[at]
+		}
+	}
 }
 
 // ofTxn is the request as an OffsetCommit, which has the same rules but for who may.

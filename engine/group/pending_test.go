@@ -194,3 +194,25 @@ func TestRefusedGroupKeepsPendingOffsets(t *testing.T) {
 		t.Error("committed:", got)
 	}
 }
+
+// Pending offsets of one partition are compared with each other.
+func TestPartitionNamedAgainAndAgainIsPendingOnce(t *testing.T) {
+	s, r := newStage(t, Defaults()), kmsg.NewPtrTxnOffsetCommitRequest()
+	r.Version, r.Group, r.Topics = 5, "g", []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t"}}
+	for offset := range int64(100) {
+		r.Topics[0].Partitions = append(r.Topics[0].Partitions, kmsg.TxnOffsetCommitRequestTopicPartition{Offset: offset})
+	}
+	s.c.CommitInTxn(s.now, 1, coord.Txn{Open: true, Producer: 7}, r, &s.out)
+	if n := len(s.out.Appends[0].Records); n != 1 {
+		t.Errorf("%d records", n)
+	}
+	s.c.Appended(s.now, s.out.Appends[0].Ticket, protocol.None, &s.out)
+	for _, p := range s.out.Replies[0].Response.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions {
+		if p.ErrorCode != 0 {
+			t.Fatal(name(p.ErrorCode))
+		}
+	}
+	if s.c.Marker(homeOf("g"), coord.Marker{Producer: 7, Commit: true}); s.offsets("g") != "t-0@99" {
+		t.Error(s.offsets("g"))
+	}
+}

@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -268,13 +269,11 @@ func (g *Group) Alter(t *group.Turn, r *kmsg.AlterShareGroupOffsetsRequest) (*km
 		return resp, nil
 	}
 	starts := make(map[Place]int64)
-	var topics []record.Named
 	for i := range r.Topics {
 		asked := &r.Topics[i]
 		id, count, ok := g.o.Topics.ByName(asked.Topic)
 		to := kmsg.NewAlterShareGroupOffsetsResponseTopic()
 		to.Topic, to.TopicID = asked.Topic, id
-		named := record.Named{Topic: id, Name: asked.Topic}
 		for _, p := range asked.Partitions {
 			part := kmsg.NewAlterShareGroupOffsetsResponseTopicPartition()
 			part.Partition = p.Partition
@@ -283,16 +282,12 @@ func (g *Group) Alter(t *group.Turn, r *kmsg.AlterShareGroupOffsetsRequest) (*km
 				part.ErrorMessage = text(protocol.UnknownTopicOrPartition)
 			} else {
 				starts[Place{id, p.Partition}] = p.StartOffset
-				named.Partitions = append(named.Partitions, p.Partition)
 			}
 			to.Partitions = append(to.Partitions, part)
 		}
-		if slices.Sort(named.Partitions); len(named.Partitions) > 0 {
-			named.Partitions = slices.Compact(named.Partitions)
-			topics = union(topics, []record.Named{named})
-		}
 		resp.Topics = append(resp.Topics, to)
 	}
+	topics := g.named(starts)
 	if len(topics) == 0 {
 		return resp, nil
 	}
@@ -303,6 +298,21 @@ func (g *Group) Alter(t *group.Turn, r *kmsg.AlterShareGroupOffsetsRequest) (*km
 	}
 	g.forget(t)
 	return resp, g.start(t, topics, starts)
+}
+
+// named lists partitions by topics, all in order.
+func (g *Group) named(places map[Place]int64) (list []record.Named) {
+	for _, p := range slices.SortedFunc(maps.Keys(places), func(a, b Place) int {
+		return cmp.Or(assign.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	}) {
+		if len(list) == 0 || list[len(list)-1].Topic != p.Topic {
+			name, _, _ := g.o.Topics.ByID(p.Topic)
+			list = append(list, record.Named{Topic: p.Topic, Name: name})
+		}
+		t := &list[len(list)-1]
+		t.Partitions = append(t.Partitions, p.Partition)
+	}
+	return list
 }
 
 func text(code protocol.Code) *string {
