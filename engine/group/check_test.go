@@ -58,8 +58,8 @@ func (s *stage) check() {
 	if bytes != s.c.bytes {
 		s.t.Fatalf("%d bytes are charged, %d there", s.c.bytes, bytes)
 	}
-	if stored != s.c.offsets && s.c.batches.Len() == 0 { // deleted groups count to the end
-		s.t.Fatalf("%d offsets counted, %d there", s.c.offsets, stored)
+	if counted := s.c.Stats().Offsets; stored != counted && s.c.batches.Len() == 0 { // deleted groups count to the end
+		s.t.Fatalf("%d offsets counted, %d there", counted, stored)
 	}
 }
 

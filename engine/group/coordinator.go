@@ -26,7 +26,6 @@ type Coordinator struct {
 	batches    spare.Slots[*batch] // by their tickets
 	commits    spare.Structs[commitTask]
 	random     *rand.ChaCha8
-	offsets    int // stored, of all groups
 	bytes      int // held by groups and by batches on their way, by estimate
 	allowance  coord.Allowance
 	full       int // requests refused for want of memory, since it was last told
@@ -56,6 +55,7 @@ type partition struct {
 	leaving map[string]bool    // groups whose deletion is not decided
 	expiry  timer
 	cursor  int // of offset expiry in list
+	offsets int // stored, of all its groups
 }
 
 // batch is records on their way to the disk, and what happens then.
@@ -323,10 +323,9 @@ func (c *Coordinator) Each(visit func(group, topic string, partition int32,
 
 // Stats returns the figures.
 func (c *Coordinator) Stats() Stats {
-	s := Stats{
-		Offsets: c.offsets, Pending: c.batches.Len(), Skipped: c.skipped, Bad: c.bad,
-	}
+	s := Stats{Pending: c.batches.Len(), Skipped: c.skipped, Bad: c.bad}
 	for _, p := range c.order {
+		s.Offsets += p.offsets
 		for _, g := range p.list {
 			if g.other == nil {
 				s.Groups[g.state]++

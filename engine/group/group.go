@@ -35,6 +35,7 @@ type group struct {
 	protocolType string // "": none, offsets only
 	protocol     *string
 	generation   int32
+	blankRecord  bool   // the log may have a record of it that says neither of these
 	assigned     int32  // the last generation whose assignment was sent to the log
 	rebalances   uint64 // begun while this process coordinates the group
 	leader       string // "": none

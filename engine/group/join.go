@@ -96,6 +96,7 @@ func (c *Coordinator) join(j *joining) {
 		g.joinKnown(j)
 	}
 	if isNew && len(c.out.Appends) == appends {
+		g.blankRecord = true
 		c.append(p, []Record{g.emptyRecord()}, func(code protocol.Code) {
 			if code != protocol.None {
 				g.dissolve(storeError(code))

@@ -263,7 +263,7 @@ func plausible(v *kmsg.GroupMetadataValue) bool {
 
 func (g *group) restore(v *kmsg.GroupMetadataValue) {
 	g.protocolType, g.protocol, g.generation = v.ProtocolType, v.Protocol, v.Generation
-	g.since = -1
+	g.since, g.blankRecord = -1, true
 	if v.Version >= 2 {
 		g.since = v.CurrentStateTimestamp
 	}
@@ -343,11 +343,6 @@ func (c *Coordinator) Unload(now clock.Now, partitionID int32, out *Effects) {
 		for m := g.first; m != nil; m = m.next {
 			g.failJoin(m, m.id, protocol.NotCoordinator)
 			g.failSync(m, protocol.NotCoordinator)
-		}
-		for _, slots := range g.offsets.topics {
-			for _, s := range slots.all {
-				g.offsets.count(s.stored, false)
-			}
 		}
 	}
 	p.gone = true

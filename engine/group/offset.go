@@ -264,8 +264,7 @@ func (c *Coordinator) committed(req *kmsg.OffsetCommitRequest) iter.Seq2[protoco
 
 // forgetIfBlank drops a group of which nothing was ever stored.
 func (g *group) forgetIfBlank() {
-	if !g.dead && g.other == nil && g.state == Empty && g.protocolType == "" && g.generation == 0 &&
-		g.offsets.none() && len(g.pending) == 0 {
+	if !g.dead && g.other == nil && g.state == Empty && !g.recorded() && g.offsets.none() && len(g.pending) == 0 {
 		g.home.remove(g)
 	}
 }

@@ -120,7 +120,7 @@ func (g *group) yields(kind *Kind) bool {
 func (g *group) noOffsets() bool { return g.plugged != nil && g.plugged.kind.NoOffsets }
 
 // recorded says whether a classic group has a record of its own, beside offsets.
-func (g *group) recorded() bool { return g.protocolType != "" || g.generation > 0 }
+func (g *group) recorded() bool { return g.protocolType != "" || g.generation > 0 || g.blankRecord }
 
 // change lets a request change the group. done runs once: with None when that is durable, or else
 // when it is undone.

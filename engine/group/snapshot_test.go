@@ -42,7 +42,7 @@ func held(c *Coordinator) string {
 			fmt.Fprintf(&b, " in %d transactions\n", p.opened[name])
 		}
 	}
-	fmt.Fprintf(&b, "%d offsets\n", c.offsets)
+	fmt.Fprintf(&b, "%d offsets\n", c.Stats().Offsets)
 	return b.String()
 }
 

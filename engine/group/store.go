@@ -117,11 +117,10 @@ func (ch *change) apply(code protocol.Code) {
 
 func (o *offsetStore) count(was, is bool) {
 	switch {
-	case o.home.gone: // they are counted no more
 	case is && !was:
-		o.c.offsets++
+		o.home.offsets++
 	case was && !is:
-		o.c.offsets--
+		o.home.offsets--
 	}
 }
 
