@@ -128,6 +128,17 @@ func (r *rig) partitionsOf(fd int32, name string) int {
 	return len(rt.Partitions)
 }
 
+// As many partitions as by one CreateTopics; the client asks again for the rest.
+func TestMetadataCreatesInPortions(t *testing.T) {
+	r := newRigWith(t, 1, func(cfg *Config) { cfg.NumPartitions = raftmeta.MaxPartitionsPerRequest })
+	req := &kmsg.MetadataRequest{Version: 12, AllowAutoTopicCreation: true,
+		Topics: []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("a")}, {Topic: kmsg.StringPtr("b")}}}
+	got := r.ask(r.connect(0), req).(*kmsg.MetadataResponse).Topics
+	if got[0].ErrorCode != 0 || protocol.Code(got[1].ErrorCode) != protocol.LeaderNotAvailable {
+		t.Error(got[0].ErrorCode, got[1].ErrorCode)
+	}
+}
+
 func TestMetadataCreatesTopics(t *testing.T) {
 	r, fd := newAdminRig(t, 2)
 	for _, c := range []struct {

@@ -78,8 +78,13 @@ func (c *Core) streamsHeartbeat(rq *request.Request, req *kmsg.StreamsGroupHeart
 			return may
 		}
 		on.groups.Ask(func(resp kmsg.Response) {
-			on.createInternal()
-			on.call(home, func(*Core) { rq.Answer(resp) })
+			partitions := on.createInternal()
+			on.call(home, func(*Core) {
+				if partitions > 0 {
+					rq.Mutate(partitions, false)
+				}
+				rq.Answer(resp)
+			})
 		}, func(tok group.Token, out *group.Effects) {
 			on.groups.rules.Serve(on.now, tok, streams.Heartbeat(client, req), out)
 		})
@@ -87,8 +92,8 @@ func (c *Core) streamsHeartbeat(rq *request.Request, req *kmsg.StreamsGroupHeart
 }
 
 // createInternal has the quorum create the internal topics that streams groups miss. Their members ask
-// again until they are there.
-func (c *Core) createInternal() {
+// again until they are there, so it stops at as many partitions as one CreateTopics may have.
+func (c *Core) createInternal() (partitions int) {
 	s := &c.groups.streams
 	for name, f := range s.failed {
 		if f.until <= c.now.Mono {
@@ -97,11 +102,18 @@ func (c *Core) createInternal() {
 	}
 	for _, w := range s.Take() {
 		for _, t := range w.Topics {
-			if !s.creating[t.Name] && s.failed[t.Name].why == "" && c.topics.image.Topic(t.Name) == nil {
-				c.createFor(w.Group, t)
+			if s.creating[t.Name] || s.failed[t.Name].why != "" || c.topics.image.Topic(t.Name) != nil {
+				continue
 			}
+			n := min(max(int(t.Partitions), 1), raftmeta.MaxPartitionsPerRequest) // more are refused
+			if partitions+n > raftmeta.MaxPartitionsPerRequest {
+				return partitions
+			}
+			partitions += n
+			c.createFor(w.Group, t)
 		}
 	}
+	return partitions
 }
 
 // createFor creates a topic for a streams group.

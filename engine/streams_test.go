@@ -117,3 +117,24 @@ func TestTopologiesHaveBounds(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// One heartbeat makes no more than one CreateTopics may; the next ones make the rest.
+func TestInternalTopicsAreMadeInPortions(t *testing.T) {
+	r := newRig(t, 1)
+	r.create("t", 1)
+	r.create(admin.OffsetsTopic, 1)
+	join, fd := streamsJoin("g", -1), r.connect(0)
+	counts := &join.Topology.Subtopologies[1]
+	counts.RepartitionSourceTopics[0].NumPartitions = 4000
+	counts.RepartitionSourceTopics[0].ReplicationFactor, counts.StateChangelogTopics = 2, nil // tried, and not made
+	for i := range 4 {
+		counts.StateChangelogTopics = append(counts.StateChangelogTopics, kmsg.TopicInfo{Topic: fmt.Sprint(i), ReplicationFactor: 2})
+	}
+	resp := r.ask(fd, join).(*kmsg.StreamsGroupHeartbeatResponse)
+	for _, want := range []int{2, 4, 5} {
+		if got := len(r.cores[0].groups.streams.failed); got != want {
+			t.Fatalf("%d topics were tried, not %d", got, want)
+		}
+		r.ask(fd, beatStreams("g", resp.MemberEpoch))
+	}
+}

@@ -29,12 +29,18 @@ func (k *Cluster) Metadata(rq *request.Request, req *kmsg.MetadataRequest) {
 	}
 	refused := make(map[string]protocol.Code)
 	var cmd raftmeta.CreateTopics
+	partitions := 0
 	for _, name := range missing {
+		if partitions >= raftmeta.MaxPartitionsPerRequest {
+			refused[name] = protocol.LeaderNotAvailable // the client asks again
+			continue
+		}
 		t, it := k.FirstUse(name)
 		if it.Code != protocol.None {
 			refused[name] = it.Code
 			continue
 		}
+		partitions += len(t.Replicas)
 		rq.Mutate(len(t.Replicas), false)
 		cmd.Topics = append(cmd.Topics, t)
 	}

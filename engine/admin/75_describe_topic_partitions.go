@@ -12,8 +12,8 @@ import (
 
 // DescribeTopicPartitions is Metadata in pages, by topic name (KIP-966).
 func (k *Cluster) DescribeTopicPartitions(rq *request.Request, req *kmsg.DescribeTopicPartitionsRequest) {
-	img := k.view(rq.Session)
-	names := topicNames(req, img.Image)
+	img, seen := k.core.Image(), k.view(rq.Session)
+	names := topicNames(req, img)
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	from := int32(0)
 	if cur := req.Cursor; cur != nil {
@@ -28,10 +28,10 @@ func (k *Cluster) DescribeTopicPartitions(rq *request.Request, req *kmsg.Describ
 			from = cur.Partition
 		}
 	}
-	most := k.Configs.Int64(img.Image, "max.request.partition.size.limit")
+	most := k.Configs.Int64(img, "max.request.partition.size.limit")
 	left := int(max(min(int64(req.ResponsePartitionLimit), most), 1))
 	rq.AnswerFrom(min(left, img.PartitionCount()), func() kmsg.Response {
-		fillPage(resp, img, names, from, left)
+		fillPage(resp, seen, names, from, left)
 		return resp
 	})
 }
