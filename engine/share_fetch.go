@@ -79,8 +79,9 @@ func (t *shareFetch) begin(c *Core, acks []shareAcks, minBytes int) {
 		a := &acks[i]
 		c.acknowledgeShare(t.rq, t.session.SessionKey, a, func(_ *Core, code protocol.Code) {
 			t.acks--
-			row := t.rows.row(a.tp)
-			row.AcknowledgeErrorCode, row.AcknowledgeErrorMessage = int16(code), errorText(code)
+			if row := t.rows.row(a.tp); row.AcknowledgeErrorCode == 0 { // the partition may be named twice
+				row.AcknowledgeErrorCode, row.AcknowledgeErrorMessage = int16(code), errorText(code)
+			}
 			if t.read {
 				t.finish(c)
 			} else if t.acks == 0 && t.scarce {

@@ -406,3 +406,21 @@ func TestDefaultsLeaveShareStatesAlone(t *testing.T) {
 		t.Errorf("%+v", c)
 	}
 }
+
+// The refusal comes first; what is stored later must not hide it.
+func TestRefusedAcknowledgementOfAPartitionNamedTwice(t *testing.T) {
+	r := newRig(t, 1)
+	topic := r.create("t", 1)
+	r.beginShares(topic, 1)
+	c := newShareClient(r, 0, "a", topic)
+	r.send("t", 0, 1, 1000)()
+	c.fetch(0)
+	req := c.request(0, 0, 0)
+	for i, offset := range []int64{0, 1000} {
+		req.Topics[0].Partitions[i].AcknowledgementBatches = []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
+			{FirstOffset: offset, LastOffset: offset, AcknowledgeTypes: []int8{share.Accept}}}
+	}
+	if got := r.ask(c.fd, req).(*kmsg.ShareFetchResponse).Topics[0].Partitions[0]; got.AcknowledgeErrorCode == 0 {
+		t.Errorf("%+v", got)
+	}
+}
