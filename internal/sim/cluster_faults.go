@@ -227,7 +227,7 @@ func (c *clusterRun) kill(n *node, power bool) {
 	}
 	n.crash(power)
 	if b := c.list.last().Broker(n.id); !power && c.w.Chance(0.5) { // its port refuses
-		c.list.controller.Suspect(c.w.now.Mono, c.list.last(), raftmeta.Member{ID: b.ID, Epoch: b.Epoch}, 0)
+		c.list.controller.Gone(c.w.now.Mono, c.list.last(), raftmeta.Member{ID: b.ID, Epoch: b.Epoch})
 	}
 	c.w.After(c.upTo(anyOf(c, []time.Duration{faultMost / 50, faultMost})), n.start)
 }

@@ -44,6 +44,18 @@ func New(o Options, now clock.Instant) *Controller {
 	return &Controller{o: o, sessions: map[protocol.NodeID]*session{}, rebalance: now.Add(o.Rebalance)}
 }
 
+// Succeed sits out the leases of its predecessor, whose sessions may have been longer: granted is one that it gave. It
+// has been silent for an election already, and gave itself only half.
+func (c *Controller) Succeed(now clock.Instant, m *raftmeta.Image, predecessor protocol.NodeID, granted time.Duration) {
+	for i := range m.Brokers() {
+		b, left := &m.Brokers()[i], max(c.o.Session, granted)
+		if b.ID == predecessor {
+			left /= 2
+		}
+		c.session(now, b).until = now.Add(left)
+	}
+}
+
 func (c *Controller) session(now clock.Instant, b *raftmeta.Broker) *session {
 	s := c.sessions[b.ID]
 	if s == nil || s.epoch != b.Epoch {
@@ -66,7 +78,10 @@ func (c *Controller) Heartbeat(now clock.Instant, m *raftmeta.Image, h raftmeta.
 		s.target, s.by = m.Index(), now.Add(c.o.Session)
 	}
 	if now < s.by && (!b.Fenced || h.Index >= b.Changed) {
-		s.heard, s.until, lease.For = true, now.Add(c.o.Session), c.o.Session
+		s.heard, s.until, lease.For = true, max(s.until, now.Add(c.o.Session)), c.o.Session
+		if b.ID == c.o.Node {
+			lease.For /= 2 // see Succeed
+		}
 	}
 	if b.ShuttingDown {
 		lease.Slowest = m.Index()
@@ -79,11 +94,11 @@ func (c *Controller) Heartbeat(now clock.Instant, m *raftmeta.Image, h raftmeta.
 	return lease
 }
 
-// Suspect shortens a session, to nothing when the broker's process is known to be gone.
-func (c *Controller) Suspect(now clock.Instant, m *raftmeta.Image, who raftmeta.Member, left time.Duration) {
+// Gone ends the session of a broker whose process is known to be so.
+func (c *Controller) Gone(now clock.Instant, m *raftmeta.Image, who raftmeta.Member) {
 	if m.Current(who) {
 		s := c.session(now, m.Broker(who.ID))
-		s.until = min(s.until, now.Add(left))
+		s.until = min(s.until, now)
 	}
 }
 

@@ -149,12 +149,40 @@ func TestMajorityTime(t *testing.T) {
 		for i, b := range slices.Backward(f.m.Brokers()) {
 			last = raftmeta.Heartbeat{Broker: raftmeta.Member{ID: b.ID, Epoch: b.Epoch}, Wall: k.walls[i]}
 			if f.c.Heartbeat(f.now, f.m, last); last.Wall < 0 {
-				f.c.Suspect(f.now, f.m, last.Broker, 0)
+				f.c.Gone(f.now, f.m, last.Broker)
 			}
 		}
 		f.c.Step(f.now, f.m)
 		if got := f.c.Heartbeat(f.now, f.m, last).Majority; got != k.want {
 			t.Errorf("%v: %d, want %d", k.walls, got, k.want)
+		}
+	}
+}
+
+// Else a leader that is cut off takes acks=1 beside its successor.
+func TestNoLeaseOutlastsTheFencing(t *testing.T) {
+	for _, session := range []time.Duration{time.Second, 3 * time.Second, 30 * time.Second} {
+		f := newFleet(t, 3, 1, 1)
+		f.c = New(Options{Node: 0, Session: session}, f.now)
+		var ends [3]clock.Instant
+		for _, b := range f.m.Brokers() {
+			h := raftmeta.Heartbeat{Broker: raftmeta.Member{ID: b.ID, Epoch: b.Epoch}, Index: f.m.Index()}
+			ends[b.ID] = f.now.Add(f.c.Heartbeat(f.now, f.m, h).For)
+		}
+		f.c = New(Options{Node: 1, Session: 3 * time.Second}, f.now)
+		f.c.Succeed(f.now, f.m, 0, ends[1].Sub(f.now))
+		f.pass(time.Millisecond, func(b *raftmeta.Broker) uint64 { return f.m.Index() * uint64(b.ID/2) }) // whose answer is lost
+		for range 110 {
+			at := f.now
+			f.pass(time.Millisecond, func(*raftmeta.Broker) uint64 { return 0 })
+			for _, b := range f.m.Brokers() {
+				if b.Fenced && at < ends[b.ID] {
+					t.Fatalf("after sessions of %v broker %d is fenced %v early", session, b.ID, ends[b.ID].Sub(at))
+				}
+			}
+		}
+		if slices.ContainsFunc(f.m.Brokers(), func(b raftmeta.Broker) bool { return !b.Fenced }) {
+			t.Errorf("after sessions of %v: %+v", session, f.m.Brokers())
 		}
 	}
 }

@@ -128,10 +128,8 @@ func (n *Node) takeOffice(predecessor protocol.NodeID) bool {
 	defer o.mu.Unlock()
 	o.controller, o.term = controller.New(n.c.Controller, now()), term
 	o.progress, o.wants, o.since = map[raft.ServerID]raftmeta.Server{}, map[raft.ServerID]Want{}, time.Now()
-	if b := n.Image().Broker(predecessor); b != nil { // it has been silent for an election
-		o.controller.Suspect(now(), n.Image(), raftmeta.Member{ID: b.ID, Epoch: b.Epoch}, n.c.Controller.Session/2)
-		go n.probe(predecessor)
-	}
+	o.controller.Succeed(now(), n.Image(), predecessor, time.Duration(n.granted.Load()))
+	go n.probe(predecessor)
 	return true
 }
 
@@ -143,7 +141,7 @@ func (n *Node) probe(node protocol.NodeID) {
 	}
 	n.office.mu.Lock()
 	defer n.office.mu.Unlock()
-	n.office.controller.Suspect(now(), n.Image(), raftmeta.Member{ID: b.ID, Epoch: b.Epoch}, 0)
+	n.office.controller.Gone(now(), n.Image(), raftmeta.Member{ID: b.ID, Epoch: b.Epoch})
 	n.wake()
 }
 
