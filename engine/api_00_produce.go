@@ -172,7 +172,7 @@ func (c *Core) appendPart(s *produceSub, p *producePart) segment.Admission {
 		c.refused(part, p.records, p.code)
 		return segment.Admitted
 	}
-	code, wait := c.mayStore(len(p.records))
+	code, wait := c.mayStore(part, len(p.records))
 	if wait || part.mayTransform() && c.transforms.full(c) {
 		return segment.Wait
 	}
@@ -220,12 +220,20 @@ func (c *Core) refused(part *partition, records []byte, code protocol.Code) {
 // wait for room for ever.
 const partShare = 4
 
+// anyFollowerTakes a batch of so many bytes, with the least memory that a core may have.
+const anyFollowerTakes = 1 << 20
+
+// spreads says whether a batch can be committed. One that cannot would end the partition's acks=all for good.
+func (c *Core) spreads(p *partition, bytes int) bool {
+	return !p.Shared() || p.Spreads(bytes, p.topic.policy.Min(p.Meta()))
+}
+
 // mayStore says whether so many bytes can be stored, or later.
-func (c *Core) mayStore(bytes int) (code protocol.Code, wait bool) {
+func (c *Core) mayStore(p *partition, bytes int) (code protocol.Code, wait bool) {
 	switch {
 	case c.draining:
 		return protocol.NotLeaderOrFollower, false // retriable: the broker is about to end
-	case int64(bytes) > c.pool.Budget()/partShare:
+	case int64(bytes) > c.pool.Budget()/partShare, bytes > anyFollowerTakes && !c.spreads(p, bytes):
 		return protocol.MessageTooLarge, false
 	}
 	switch c.shard.Admit(bytes) {

@@ -65,7 +65,7 @@ func (c *Core) storeDelayed(part *partition) {
 			}
 		}
 		if b.code == protocol.None && !part.gone {
-			code, wait := c.mayStore(len(b.view))
+			code, wait := c.mayStore(part, len(b.view))
 			if wait {
 				c.transforms.wait(part)
 				return

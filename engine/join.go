@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"millrace/engine/admin"
@@ -78,10 +79,13 @@ func (b *Broker) agreeOnPolicy() error {
 		own, given := b.cfg.Static[name]
 		switch agreed, set := b.quorum.Image().Configs(all.Resource).Get(name); {
 		case given && !set:
+			b.cfg.Log.Info("this broker's setting becomes the cluster's default", "setting", name, "value", own)
 			all.Edits = append(all.Edits, raftmeta.ConfigEdit{Name: name, Value: own})
 		case given && own != agreed:
 			b.cfg.Log.Warn("the cluster's default is in force, not this broker's setting: see millrace config",
 				"setting", name, "here", own, "cluster", agreed)
+		case !given && name == raftmeta.UncleanElection && strings.EqualFold(agreed, "true"): // as after its line went
+			b.cfg.Log.Warn("the cluster's default allows unclean elections: see millrace config", "setting", name)
 		}
 	}
 	if len(all.Edits) == 0 {

@@ -99,6 +99,9 @@ func (c *Core) leased(sent clock.Instant, l raftmeta.Lease) {
 		})
 	}
 	c.watchClock(l.Majority)
+	if next := sent.Add(l.For / 3); l.For > 0 && next < m.next { // the controller's sessions may be shorter than here
+		c.heartbeatAt(next)
+	}
 	if m.joined != nil && l.For > 0 && self.Active() {
 		c.tell(m.joined)
 		m.joined = nil

@@ -211,8 +211,8 @@ func (c *Cluster) Controller() (*Node, error) {
 
 // Quorum is as the first node tells it, while it has a leader.
 func (c *Cluster) Quorum() (q kmsg.DescribeQuorumResponseTopicPartition, err error) {
-	req := &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata",
-		Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}}
+	req := &kmsg.DescribeQuorumRequest{Version: 1, Topics: []kmsg.DescribeQuorumRequestTopic{{
+		Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}}
 	resp, err := Ask[*kmsg.DescribeQuorumResponse](c.Nodes[0], req)
 	if err != nil || len(resp.Topics) == 0 || resp.Topics[0].Partitions[0].LeaderID < 1 {
 		return q, fmt.Errorf("brokers: no controller: %+v, %v", resp, err)

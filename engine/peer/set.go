@@ -54,6 +54,8 @@ const (
 const (
 	// pings is how many are sent in the time that silence is borne.
 	pings = 5
+	// slowestPace is that of the default silence: the other side may bear less of it than this one.
+	slowestPace = 400 * time.Millisecond
 	// retry is how soon a link that is held up tries again, when no completion brings a turn before.
 	retry = 2 * time.Millisecond
 )
@@ -74,7 +76,7 @@ func (s *Set) add(node protocol.NodeID, r raftmeta.Route, h Handler) *Link {
 		l.slot, s.links = len(s.links), append(s.links, nil)
 	}
 	s.links[l.slot] = l
-	s.check = min(s.check, s.now.Add(s.o.Silence/pings))
+	s.check = min(s.check, s.now.Add(s.pace()))
 	return l
 }
 
@@ -158,7 +160,7 @@ func (s *Set) Resume() {
 		if l == nil || l.closed {
 			continue
 		}
-		s.check = s.now.Add(s.o.Silence / pings)
+		s.check = s.now.Add(s.pace())
 		if s.now.Sub(l.heard) > s.o.Silence {
 			l.Fail("it is silent")
 		} else if !l.spoke && !l.out.flying {
@@ -168,6 +170,9 @@ func (s *Set) Resume() {
 		l.spoke = false
 	}
 }
+
+// pace is the time between two pings.
+func (s *Set) pace() time.Duration { return min(s.o.Silence/pings, slowestPace) }
 
 // Flush ends a turn: one send for each link that has something to say.
 func (s *Set) Flush() {

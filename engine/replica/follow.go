@@ -61,7 +61,8 @@ const (
 // fullPause is how long a follower without room does not ask.
 const fullPause = time.Second
 
-// largePause is the same before a batch that it cannot take. Retention or compaction may remove that.
+// largePause is the same before a batch that it cannot take. Retention or compaction may remove that, if
+// the others have committed it.
 const largePause = 30 * time.Second
 
 // ask has an idle replica ask its leader, if it can.

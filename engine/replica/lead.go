@@ -175,6 +175,17 @@ func (r *Replica) Serves(id protocol.NodeID, offset int64) (end int64, ok bool) 
 	return end, f != nil && f.ownStart <= offset && offset <= end
 }
 
+// Spreads says whether so many replicas can take a batch of that size, as far as followers have said what they take.
+func (r *Replica) Spreads(size, least int) bool {
+	able := len(r.Meta().Replicas)
+	for _, f := range r.feeds {
+		if f.want.most > 0 && int64(size) > f.want.most {
+			able--
+		}
+	}
+	return able >= least
+}
+
 func (r *Replica) feedTo(id protocol.NodeID) *feed {
 	for _, f := range r.feeds {
 		if f.stream.link.Node == id {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -80,6 +81,55 @@ func TestBatchTooLargeForOneFollower(t *testing.T) {
 	}
 }
 
+// It could never be committed, nor anything behind it.
+func TestBatchTooLargeForAllFollowersIsRefused(t *testing.T) {
+	c := planTrio(t)
+	c.Settings["min.insync.replicas"], c.Settings["message.max.bytes"] = "2", "31457280"
+	small := []string{"--cores", "1", "--set", "memory.bytes=67108864"}
+	c.Nodes[0].Args, c.Nodes[1].Args, c.Nodes[2].Args = small[:2], small, small
+	c.start()
+	w := newCluster(t, c.Nodes[0].Addr, kgo.ProducerBatchMaxBytes(30<<20), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.DisableIdempotentWrite()) // else it would never give up
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: -1, ReplicationFactor: -1,
+		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2, 3}}}}}
+	_, err := req.RequestWith(t.Context(), w.cl)
+	must(t, err)
+	w.produce("t", 0, 1, 100)
+	err = w.cl.ProduceSync(within(t, time.Minute), &kgo.Record{Topic: "t", Value: make([]byte, 24<<20)}).FirstErr()
+	if !errors.Is(err, kerr.MessageTooLarge) {
+		t.Fatal(err)
+	}
+	w.produce("t", 0, 1, 100)
+}
+
+// Amid a rolling change to longer sessions.
+func TestSlowHeartbeatsUnderAControllerOfShortSessions(t *testing.T) {
+	c := planTrio(t)
+	c.start().do("topic create t -p 3 -r 3")
+	n, err := c.Controller()
+	must(t, err)
+	slow := c.Nodes[int(n.ID)%len(c.Nodes)]
+	_, err = slow.Stop(readyWait)
+	must(t, err)
+	slow.Args = []string{"--set", "broker.heartbeat.interval.ms=10000", "--set", "broker.session.timeout.ms=60000"}
+	must(t, c.Launch(t.Context(), slow))
+	must(t, c.Whole(t.Context()))
+	last, timely := int64(0), 0
+	await(t, "heartbeats within the controller's sessions", func() bool {
+		q, _ := c.Quorum()
+		for _, v := range q.CurrentVoters {
+			if at := v.LastFetchTimestamp; v.ReplicaID == slow.ID && at > last {
+				if gap := at - last; gap > 500 && gap < 3000 { // those of its start are quicker
+					timely++
+				}
+				last = at
+			}
+		}
+		return timely == 2
+	})
+}
+
 // The first start after a clean stop and a reboot fails behind the opening of storage.
 func TestFailedStartKeepsTheCleanStop(t *testing.T) {
 	c := planTrio(t)
@@ -107,4 +157,15 @@ func TestMinimumOfTheClusterStays(t *testing.T) {
 	c.Settings["min.insync.replicas"] = "2"
 	c.start().do("config set broker default min.insync.replicas=3")
 	c.refuses("config delete broker default min.insync.replicas", "not removed")
+}
+
+// Taking the line out of all files does not end unclean elections.
+func TestUncleanElectionsThatOutliveTheirLine(t *testing.T) {
+	c := planTrio(t)
+	c.Settings["unclean.leader.election.enable"] = "true"
+	must(t, c.start().Stop())
+	delete(c.Settings, "unclean.leader.election.enable")
+	if said := c.start().Nodes[0].Log(); !strings.Contains(said, "allows unclean elections") {
+		t.Error(said)
+	}
 }
