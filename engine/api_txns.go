@@ -75,6 +75,9 @@ func (c *Core) describeTransactions(rq *request.Request, req *kmsg.DescribeTrans
 	}, func() { rq.Answer(resp) })
 }
 
+// matchStepsMax holds a helper for seconds at worst: a pattern of 500 characters, and 100 000 ids of 40.
+const matchStepsMax = 2e9
+
 func (c *Core) listTransactions(rq *request.Request, req *kmsg.ListTransactionsRequest) {
 	resp := kmsg.NewPtrListTransactionsResponse()
 	filter, code := txn.NewFilter(req)
@@ -84,7 +87,7 @@ func (c *Core) listTransactions(rq *request.Request, req *kmsg.ListTransactionsR
 		rq.Answer(resp)
 		return
 	}
-	lists := make([][]kmsg.ListTransactionsResponseTransactionState, c.cores())
+	lists := make([][]txn.Listed, c.cores())
 	codes := make([]protocol.Code, c.cores())
 	c.gather(c.everyCore(), func(on *Core, i int, ok func()) {
 		lists[i], codes[i] = on.txns.rules.List(on.now, &filter, nil)
@@ -98,7 +101,18 @@ func (c *Core) listTransactions(rq *request.Request, req *kmsg.ListTransactionsR
 				break
 			}
 		}
-		rq.Answer(resp)
+		switch steps := filter.Steps(resp.TransactionStates); {
+		case steps == 0:
+			rq.Answer(resp)
+		case steps > matchStepsMax:
+			resp.ErrorCode, resp.TransactionStates = int16(protocol.InvalidRegularExpression), nil
+			rq.Answer(resp)
+		default:
+			c.work(func() any { return filter.Named(resp.TransactionStates) }, func(_ *Core, v any) {
+				resp.TransactionStates = v.([]txn.Listed)
+				rq.Answer(resp)
+			})
+		}
 	})
 }
 

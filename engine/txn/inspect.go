@@ -41,6 +41,7 @@ type Filter struct {
 	producers []int64  // in order; none: all
 	longer    int64    // than so many ms, negative: all
 	ids       *regexp.Regexp
+	steps     int // that it takes for a byte of an id, at most
 }
 
 // NewFilter reads a request once for all cores. The code is INVALID_REGULAR_EXPRESSION for a pattern
@@ -61,14 +62,25 @@ func NewFilter(req *kmsg.ListTransactionsRequest) (f Filter, code protocol.Code)
 		if err != nil {
 			return f, protocol.InvalidRegularExpression
 		}
-		f.ids = re
+		f.ids, f.steps = re, pattern.Size(*p)
 	}
 	return f, protocol.None
 }
 
-// named says whether the pattern matches the whole id.
-func (f *Filter) named(id string) bool {
-	return f.ids == nil || f.ids.MatchString(id)
+// Listed is a row of ListTransactions.
+type Listed = kmsg.ListTransactionsResponseTransactionState
+
+// Steps is what Named takes for a list, at most. That may be far too much for a core.
+func (f *Filter) Steps(list []Listed) (n int) {
+	for i := range list {
+		n += f.steps * len(list[i].TransactionalID)
+	}
+	return n
+}
+
+// Named keeps those whose whole id the pattern matches. It is pure.
+func (f *Filter) Named(list []Listed) []Listed {
+	return slices.DeleteFunc(list, func(l Listed) bool { return f.ids != nil && !f.ids.MatchString(l.TransactionalID) })
 }
 
 func (f *Filter) passes(t *transaction, now int64) bool {
@@ -76,14 +88,12 @@ func (f *Filter) passes(t *transaction, now int64) bool {
 	return t.known &&
 		(len(f.states) == 0 || slices.Contains(f.states, t.status)) &&
 		(len(f.producers) == 0 || listed) &&
-		(f.longer < 0 || now-t.start > f.longer) &&
-		f.named(t.id)
+		(f.longer < 0 || now-t.start > f.longer)
 }
 
-// List appends the transactions that pass the filter to dst. The code is
+// List appends the transactions that pass the filter, but for its pattern, to dst. The code is
 // COORDINATOR_LOAD_IN_PROGRESS while a partition loads.
-func (c *Coordinator) List(now clock.Now, f *Filter, dst []kmsg.ListTransactionsResponseTransactionState) (
-	[]kmsg.ListTransactionsResponseTransactionState, protocol.Code) {
+func (c *Coordinator) List(now clock.Now, f *Filter, dst []Listed) ([]Listed, protocol.Code) {
 	for _, p := range c.order {
 		if p.loading {
 			return dst, protocol.CoordinatorLoadInProgress

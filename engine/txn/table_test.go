@@ -481,7 +481,7 @@ func TestDescribeAndList(t *testing.T) {
 		}
 		found, _ := s.c.List(s.now, &f, nil)
 		line := fmt.Sprint(f.Unknown)
-		for _, l := range found {
+		for _, l := range f.Named(found) {
 			line += " " + l.TransactionalID + ":" + l.TransactionState
 		}
 		return line

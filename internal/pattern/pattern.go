@@ -43,6 +43,15 @@ func Whole(expr string) (*regexp.Regexp, error) {
 	return re, nil
 }
 
+// Size is of an expression that Check has let pass: matching takes no more steps than that for each byte of a text.
+func Size(expr string) int {
+	tree, err := syntax.Parse(expr, syntax.Perl)
+	if err != nil {
+		return 0
+	}
+	return size(tree)
+}
+
 // wide counts Unicode classes, and what may be ranges that end beyond ASCII.
 func wide(expr string) int {
 	n := strings.Count(expr, `\p`) + strings.Count(expr, `\P`) + strings.Count(expr, `-\x{`)
