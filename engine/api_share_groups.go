@@ -48,6 +48,7 @@ func (c *Core) groupMillis(group, name string) time.Duration {
 type shareAsk struct {
 	name   string
 	create bool
+	growth func(m group.Members, req kmsg.Request) int
 	serve  func(g *shares.Group, t *group.Turn, req kmsg.Request) kmsg.Response
 	refuse func(version int16, code protocol.Code) kmsg.Response
 }
@@ -56,7 +57,7 @@ type shareAsk struct {
 func (c *Core) askShares(a shareAsk, req kmsg.Request, then func(c *Core, resp kmsg.Response)) {
 	c.groups.Ask(func(resp kmsg.Response) { then(c, resp) }, func(tok group.Token, out *group.Effects) {
 		c.groups.rules.Serve(c.now, tok, group.Ask{
-			Kind: shares.Name, Group: a.name, Request: req, Create: a.create, Refuse: a.refuse,
+			Kind: shares.Name, Group: a.name, Request: req, Create: a.create, Growth: a.growth, Refuse: a.refuse,
 			Serve: func(m group.Members, t *group.Turn, req kmsg.Request) kmsg.Response {
 				return a.serve(m.(*shares.Group), t, req)
 			},
@@ -91,6 +92,9 @@ func (c *Core) shareGroupHeartbeat(rq *request.Request, req *kmsg.ShareGroupHear
 			var begin *shares.Begin
 			on.askShares(shareAsk{
 				name: req.GroupID, create: req.MemberEpoch == shares.Join,
+				growth: func(m group.Members, req kmsg.Request) int {
+					return m.(*shares.Group).Growth(client, req.(*kmsg.ShareGroupHeartbeatRequest))
+				},
 				serve: func(g *shares.Group, t *group.Turn, req kmsg.Request) (resp kmsg.Response) {
 					resp, begin = g.Heartbeat(t, client, req.(*kmsg.ShareGroupHeartbeatRequest))
 					return resp
@@ -117,14 +121,15 @@ const statePause = 100 * time.Millisecond
 // stateCodes are of the partitions whose state could not be dealt with.
 type stateCodes map[shares.Place]protocol.Code
 
-// of is the code of a topic, whichever partition has one.
-func (s stateCodes) of(topic protocol.TopicID) (code protocol.Code) {
-	for place, c := range s {
-		if place.Topic == topic {
-			code = either(code, c)
-		}
+// topicCodes are the same by topic, whichever partition has one.
+type topicCodes map[protocol.TopicID]protocol.Code
+
+func (s stateCodes) byTopic() topicCodes {
+	by := make(topicCodes)
+	for place, code := range s {
+		by[place.Topic] = either(by[place.Topic], code)
 	}
-	return code
+	return by
 }
 
 // either is an error if one of two codes is, the same in any order. UNKNOWN_SERVER_ERROR is below None.
@@ -188,14 +193,15 @@ func (c *Core) beginStates(name string, b *shares.Begin, then func(c *Core, code
 }
 
 // endStates has states deleted, and tells the group before and after.
-func (c *Core) endStates(name string, topics []record.Named, then func(c *Core, codes stateCodes)) {
+func (c *Core) endStates(name string, topics []record.Named, then func(c *Core, codes topicCodes)) {
 	remove := func(k state.Key) *stateCall { return &stateCall{api: protocol.DeleteShareGroupState, key: k} }
 	c.eachState(name, topics, remove, func(resp kmsg.Response) protocol.Code {
 		return protocol.Code(resp.(*kmsg.DeleteShareGroupStateResponse).Topics[0].Partitions[0].ErrorCode)
-	}, func(c *Core, codes stateCodes) {
+	}, func(c *Core, each stateCodes) {
 		c.forgetShares(name, topics)
+		codes := each.byTopic()
 		gone := slices.DeleteFunc(slices.Clone(topics), func(n record.Named) bool {
-			return codes.of(n.Topic) != protocol.None
+			return codes[n.Topic] != protocol.None
 		})
 		c.shareStep(name, func(g *shares.Group, t *group.Turn) { g.Ended(t, gone) },
 			func(c *Core, _ protocol.Code) { then(c, codes) })

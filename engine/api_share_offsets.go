@@ -14,6 +14,9 @@ import (
 	"millrace/protocol"
 )
 
+// summaryCost is about what the question for one partition's state holds, beside the group's name.
+const summaryCost = 256
+
 // describeShareGroupOffsets tells where groups are, and how many records they have before them.
 func (c *Core) describeShareGroupOffsets(rq *request.Request, req *kmsg.DescribeShareGroupOffsetsRequest) {
 	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
@@ -22,6 +25,7 @@ func (c *Core) describeShareGroupOffsets(rq *request.Request, req *kmsg.Describe
 	for i := range req.Groups {
 		names[i] = req.Groups[i].GroupID
 	}
+	all := c.answerOfGroups()
 	c.gather(c.groupCores(names), func(on *Core, i int, ok func()) {
 		to := &resp.Groups[i]
 		*to = kmsg.NewDescribeShareGroupOffsetsResponseGroup()
@@ -37,6 +41,13 @@ func (c *Core) describeShareGroupOffsets(rq *request.Request, req *kmsg.Describe
 		for _, t := range req.Groups[i].Topics {
 			id, _, _ := imageTopics{on}.ByName(t.Topic)
 			topics = append(topics, record.Named{Topic: id, Name: t.Topic, Partitions: slices.Clone(t.Partitions)})
+		}
+		size := 0
+		for _, t := range topics {
+			size += len(t.Partitions) * (summaryCost + len(names[i]))
+		}
+		if code := protocol.MessageTooLarge; !all.takes(size) {
+			to.ErrorCode, to.ErrorMessage, topics = int16(code), errorText(code), nil
 		}
 		on.summarize(names[i], topics, to, ok)
 	}, func() { rq.Answer(resp) })
@@ -177,9 +188,9 @@ func (c *Core) deleteShareOffsets(rq *request.Request, req *kmsg.DeleteShareGrou
 			answer(on)
 			return
 		}
-		on.dropStates(req.GroupID, topics, refuse, func(on *Core, codes stateCodes) {
+		on.dropStates(req.GroupID, topics, refuse, func(on *Core, codes topicCodes) {
 			for i := range resp.Topics {
-				if code := codes.of(resp.Topics[i].TopicID); code != protocol.None {
+				if code := codes[resp.Topics[i].TopicID]; code != protocol.None {
 					resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = int16(code), errorText(code)
 				}
 			}
@@ -190,7 +201,7 @@ func (c *Core) deleteShareOffsets(rq *request.Request, req *kmsg.DeleteShareGrou
 
 // dropStates notes that states are to go, and then deletes them. If the group does not let them go, refuse gets why.
 func (c *Core) dropStates(name string, topics []record.Named, refuse func(c *Core, code protocol.Code),
-	then func(c *Core, codes stateCodes)) {
+	then func(c *Core, codes topicCodes)) {
 	var refusal protocol.Code
 	ends := func(g *shares.Group, t *group.Turn) { refusal = g.Ends(t, topics) }
 	c.shareStep(name, ends, func(c *Core, code protocol.Code) {
@@ -211,10 +222,10 @@ func (c *Core) emptyShares(name string, then func(c *Core, code protocol.Code)) 
 		return
 	}
 	topics := m.(*shares.Group).States()
-	c.dropStates(name, topics, then, func(c *Core, codes stateCodes) {
+	c.dropStates(name, topics, then, func(c *Core, codes topicCodes) {
 		code := protocol.None
 		for i := range topics {
-			if of := codes.of(topics[i].Topic); of != protocol.UnknownTopicOrPartition { // its states went with it
+			if of := codes[topics[i].Topic]; of != protocol.UnknownTopicOrPartition { // its states went with it
 				code = either(code, of)
 			}
 		}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"maps"
 	"strconv"
 	"time"
 
@@ -78,10 +79,16 @@ func (c *Core) streamsHeartbeat(rq *request.Request, req *kmsg.StreamsGroupHeart
 			return may
 		}
 		on.groups.Ask(func(resp kmsg.Response) {
-			partitions := on.createInternal()
-			on.call(home, func(*Core) {
-				if partitions > 0 {
-					rq.Mutate(partitions, false)
+			topics, partitions := on.toCreate(req.Group)
+			on.call(home, func(c *Core) {
+				if partitions > 0 && rq.Conn() != nil && rq.Mutate(partitions, true) { // else its members ask again
+					c.call(on.id, func(on *Core) {
+						for _, t := range topics {
+							on.createFor(req.Group, t, func() {
+								on.call(home, func(*Core) { rq.TellFirstUse(t.Name, int(t.Partitions), protocol.None) })
+							})
+						}
+					})
 				}
 				rq.Answer(resp)
 			})
@@ -91,39 +98,35 @@ func (c *Core) streamsHeartbeat(rq *request.Request, req *kmsg.StreamsGroupHeart
 	})
 }
 
-// createInternal has the quorum create the internal topics that streams groups miss. Their members ask
-// again until they are there, so it stops at as many partitions as one CreateTopics may have.
-func (c *Core) createInternal() (partitions int) {
+// toCreate are internal topics that a streams group misses. Its members ask again until they are there, so these have
+// no more partitions than one CreateTopics may.
+func (c *Core) toCreate(group string) (topics []record.TopicInfo, partitions int) {
 	s := &c.groups.streams
-	for name, f := range s.failed {
-		if f.until <= c.now.Mono {
-			delete(s.failed, name)
+	maps.DeleteFunc(s.failed, func(_ string, f failure) bool { return f.until <= c.now.Mono })
+	for _, t := range s.Take(group) {
+		if s.creating[t.Name] || s.failed[t.Name].why != "" || c.topics.image.Topic(t.Name) != nil {
+			continue
 		}
-	}
-	for _, w := range s.Take() {
-		for _, t := range w.Topics {
-			if s.creating[t.Name] || s.failed[t.Name].why != "" || c.topics.image.Topic(t.Name) != nil {
-				continue
-			}
-			n := min(max(int(t.Partitions), 1), raftmeta.MaxPartitionsPerRequest) // more are refused
-			if partitions+n > raftmeta.MaxPartitionsPerRequest {
-				return partitions
-			}
-			partitions += n
-			c.createFor(w.Group, t)
+		n := min(max(int(t.Partitions), 1), raftmeta.MaxPartitionsPerRequest) // more are refused
+		if partitions+n > raftmeta.MaxPartitionsPerRequest {
+			break
 		}
+		topics, partitions = append(topics, t), partitions+n
 	}
-	return partitions
+	return topics, partitions
 }
 
-// createFor creates a topic for a streams group.
-func (c *Core) createFor(group string, t record.TopicInfo) {
+// createFor has the quorum create a topic for a streams group, and calls made if it does.
+func (c *Core) createFor(group string, t record.TopicInfo, made func()) {
 	s := &c.groups.streams
+	if s.creating[t.Name] {
+		return
+	}
 	ended := func(it raftmeta.Item) {
 		delete(s.creating, t.Name)
 		switch it.Code {
 		case protocol.None:
-			c.log.Info("topic created for a streams group", "topic", t.Name, "partitions", t.Partitions, "group", group)
+			made()
 		case protocol.TopicAlreadyExists:
 		default: // as long as in Kafka nobody tries again
 			pause := 2 * c.groupSetting(group, "streams.heartbeat.interval.ms")

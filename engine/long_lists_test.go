@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -238,5 +239,42 @@ func TestDeletingTheTopicsOfAWideGroup(t *testing.T) {
 	}
 	if with, without := cost(true), cost(false); with > 3*without+400*time.Millisecond {
 		t.Errorf("%v with offsets, %v without", with, without)
+	}
+}
+
+// Each repetition is alive at every byte of every id.
+func TestPatternThatWouldTakeTooLong(t *testing.T) {
+	r, fd := newAdminRig(t, 1)
+	for i := range 4 {
+		req := kmsg.NewPtrInitProducerIDRequest()
+		req.TransactionalID, req.TransactionTimeoutMillis = new(fmt.Sprint(i, strings.Repeat("x", 30_000))), 1000
+		r.ask(fd, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "x", CoordinatorType: coordinatorTransaction})
+		r.says(r.ask(fd, req))
+	}
+	list := func(pattern string) *kmsg.ListTransactionsResponse {
+		return r.ask(fd, &kmsg.ListTransactionsRequest{Version: 2, DurationFilterMillis: -1,
+			TransactionalIDPattern: &pattern}).(*kmsg.ListTransactionsResponse)
+	}
+	if n := len(list("[12].*").TransactionStates); n != 2 {
+		t.Errorf("%d are listed", n)
+	}
+	r.says(list(strings.Repeat(".*", 16_000)), protocol.InvalidRegularExpression)
+}
+
+// A group may be named some times, and each time all its partitions are asked for.
+func TestOffsetsOfAShareGroupNamedAgainAndAgain(t *testing.T) {
+	r, fd := newAdminRig(t, 1)
+	r.create("t", 100)
+	name := strings.Repeat("g", 20_000)
+	alter := &kmsg.AlterShareGroupOffsetsRequest{GroupID: name, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: "t"}}}
+	for n := range int32(100) {
+		alter.Topics[0].Partitions = append(alter.Topics[0].Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: n})
+	}
+	r.says(r.ask(fd, alter))
+	all := r.ask(fd, &kmsg.DescribeShareGroupOffsetsRequest{
+		Groups: slices.Repeat([]kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: name}}, 50),
+	}).(*kmsg.DescribeShareGroupOffsetsResponse).Groups
+	if len(all[0].Topics) != 1 || protocol.Code(all[49].ErrorCode) != protocol.MessageTooLarge {
+		t.Error(len(all[0].Topics), all[49].ErrorCode)
 	}
 }

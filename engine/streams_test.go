@@ -138,3 +138,20 @@ func TestInternalTopicsAreMadeInPortions(t *testing.T) {
 		r.ask(fd, beatStreams("g", resp.MemberEpoch))
 	}
 }
+
+// Another connection is no way around the quota.
+func TestInternalTopicsWaitForTheQuota(t *testing.T) {
+	r := newRig(t, 2)
+	r.create("t", 20)
+	r.create(admin.OffsetsTopic, 4)
+	r.limit("controller_mutation_rate", 2)
+	made := func(group string) bool {
+		r.ask(r.connect(0), streamsJoin(group, -1))
+		r.run()
+		return r.quorum.Image().Topic(group+"-counts") != nil
+	}
+	first, second := made("a"), made("b")
+	if r.elapse(30 * time.Second); !first || second || !made("b") {
+		t.Error(first, second)
+	}
+}

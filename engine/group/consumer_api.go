@@ -61,7 +61,7 @@ func (c *Coordinator) consumerHeartbeat(tok Token, client consumer.Client,
 		return
 	case s == nil && (req.MemberEpoch != consumer.Join || g != nil && g.other != nil):
 		code = protocol.GroupIdNotFound
-	case !c.spare(heartbeatSize(s, req), g == nil):
+	case !c.spare(s.growth(client, req), g == nil):
 		code = noMemory(g == nil)
 	}
 	if code != protocol.None {
@@ -101,23 +101,12 @@ func (s *consumers) heard(id string, code int16) {
 	}
 }
 
-// heartbeatSize is what a heartbeat may add to a group, by estimate; s may be nil. Clients name their topics again
-// after every error.
-func heartbeatSize(s *consumers, req *kmsg.ConsumerGroupHeartbeatRequest) (n int) {
-	size := func(topics []string) (n int) {
-		for _, t := range topics {
-			n += len(t) + protocolCost
-		}
-		return n
+// growth is what a heartbeat adds to a group; s may be nil.
+func (s *consumers) growth(client consumer.Client, req *kmsg.ConsumerGroupHeartbeatRequest) int {
+	if s == nil {
+		return new(consumer.Group).Growth(client, req)
 	}
-	n = size(req.SubscribedTopicNames)
-	if s != nil && s.group.Member(req.MemberID) != nil {
-		return n - size(s.group.Member(req.MemberID).Info.Topics)
-	}
-	if req.MemberEpoch == consumer.Join {
-		n += memberCost
-	}
-	return n
+	return s.group.Growth(client, req)
 }
 
 // ConsumerDescribe answers for one group of ConsumerGroupDescribe.
@@ -153,6 +142,10 @@ func (c *Coordinator) consumersOf(name string) *consumers {
 func (s *consumers) join(j *joining) {
 	c, tok := s.g.c, j.tok
 	client := consumer.Client{ID: j.client.ID, Host: j.client.Host}
+	if !c.spare(s.group.GrowthClassic(client, j.req), false) {
+		c.refuseJoin(j, j.req.MemberID, noMemory(false))
+		return
+	}
 	var resp *kmsg.JoinGroupResponse
 	s.serve(func(t *consumer.Turn) { resp = t.JoinClassic(client, j.req) }, func(code protocol.Code) {
 		if code != protocol.None {

@@ -101,6 +101,8 @@ type Ask struct {
 	Group   string
 	Request kmsg.Request // only read during the call; Serve may get a copy of it later
 	Create  bool         // there need be no such group yet. If nothing is stored there is none afterwards
+	// Growth is how many bytes it adds to what is held of its sender; nil: none. It changes nothing.
+	Growth func(m Members, req kmsg.Request) int
 	// Serve changes the group and gives the answer.
 	Serve func(m Members, t *Turn, req kmsg.Request) kmsg.Response
 	// Refuse is the answer when there is no such group, or when its changes were not stored.

@@ -63,7 +63,7 @@ func (c *Coordinator) serve(tok Token, a Ask) {
 		return
 	case s == nil && !(a.Create && (g == nil || g.yields(kind))):
 		code = protocol.GroupIdNotFound
-	case a.Create && !c.spare(memberCost, g == nil):
+	case !c.spare(s.growth(kind, &a), g == nil):
 		code = noMemory(g == nil)
 	}
 	if code != protocol.None {
@@ -89,6 +89,20 @@ func (c *Coordinator) serve(tok Token, a Ask) {
 		return
 	}
 	c.found(p, g, name, kind, members, t, done)
+}
+
+// growth is what a request adds to a group; s is nil for one that it begins.
+func (s *plugged) growth(kind *Kind, a *Ask) (n int) {
+	var m Members
+	if s != nil {
+		m = s.members
+	} else {
+		m, n = kind.New(a.Group), groupCost
+	}
+	if a.Growth != nil {
+		n += a.Growth(m, a.Request)
+	}
+	return n
 }
 
 // found makes a group of a Kind with what its first request changed.

@@ -98,9 +98,8 @@ func (c *crowd) consumer() {
 		consumer.Client{ID: who}, req, &c.out)
 }
 
-func (c *crowd) streams() {
+func streamsBeat(who string, epoch int32) *streams.Request {
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	who, epoch, heard := c.beat("streams")
 	req.Group, req.MemberID, req.MemberEpoch = "g", who, epoch
 	req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 	if epoch == 0 {
@@ -109,12 +108,21 @@ func (c *crowd) streams() {
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{"t"}}},
 		}
 	}
+	return req
+}
+
+func (c *crowd) streams() {
+	who, epoch, heard := c.beat("streams")
 	c.c.Serve(c.now, ask(c.rig, func(x *streams.Response) { heard(x.ErrorCode, x.MemberEpoch) }),
-		streams.Heartbeat(streams.Client{ID: who}, req), &c.out)
+		streams.Heartbeat(streams.Client{ID: who}, streamsBeat(who, epoch)), &c.out)
 }
 
 // shareAnswer is that of every step of a share group here.
 type shareAnswer = kmsg.ShareGroupHeartbeatResponse
+
+func refuseShare(_ int16, code protocol.Code) kmsg.Response {
+	return &shareAnswer{ErrorCode: int16(code)}
+}
 
 // atShares has the share group do something; what that returns is its next step, if it is stored.
 func (c *crowd) atShares(create bool, heard func(int16, int32),
@@ -125,8 +133,7 @@ func (c *crowd) atShares(create bool, heard func(int16, int32),
 			c.steps = append(c.steps, next)
 		}
 	}), group.Ask{
-		Kind: share.Name, Group: "g", Request: kmsg.NewPtrShareGroupHeartbeatRequest(), Create: create,
-		Refuse: func(_ int16, code protocol.Code) kmsg.Response { return &shareAnswer{ErrorCode: int16(code)} },
+		Kind: share.Name, Group: "g", Request: kmsg.NewPtrShareGroupHeartbeatRequest(), Create: create, Refuse: refuseShare,
 		Serve: func(m group.Members, t *group.Turn, _ kmsg.Request) kmsg.Response {
 			x := new(shareAnswer)
 			next = do(m.(*share.Group), t, x)

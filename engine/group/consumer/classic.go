@@ -56,7 +56,7 @@ func (t *Turn) JoinClassic(c Client, r *kmsg.JoinGroupRequest) *kmsg.JoinGroupRe
 	} else if isNew && r.Version >= joinNeedsID {
 		return refuse(id, protocol.MemberIdRequired)
 	}
-	t.beat(c, id, t.wantedClassic(c, id, r, &metadata), t.ownedClassic(&metadata))
+	t.beat(c, id, wantedClassic(g.Member(id), c, r, &metadata), t.ownedClassic(&metadata))
 	resp.MemberID, resp.Generation = id, g.members[id].Current.Epoch
 	resp.ProtocolType = kmsg.StringPtr(ProtocolType)
 	resp.Protocol = kmsg.StringPtr(g.members[id].Info.Classic.Protocols[0].Name)
@@ -85,10 +85,20 @@ func (g *Group) supports(protocols []kmsg.JoinGroupRequestProtocol) bool {
 	return false
 }
 
-func (t *Turn) wantedClassic(c Client, id string, r *kmsg.JoinGroupRequest,
+// GrowthClassic is Growth for a JoinGroup.
+func (g *Group) GrowthClassic(c Client, r *kmsg.JoinGroupRequest) int {
+	if len(r.Protocols) == 0 {
+		return 0
+	}
+	metadata, _ := protocol.Subscription(r.Protocols[0].Metadata)
+	m := g.sender(r.MemberID, r.InstanceID)
+	return growth(m, r.MemberID, wantedClassic(m, c, r, &metadata))
+}
+
+func wantedClassic(m *Member, c Client, r *kmsg.JoinGroupRequest,
 	metadata *kmsg.ConsumerMemberMetadata) *record.Member {
 	v := record.Member{RebalanceTimeout: r.SessionTimeoutMillis}
-	if m := t.g.Member(id); m != nil {
+	if m != nil {
 		v = *m.Info
 	}
 	v.ClientID, v.ClientHost, v.Regex = c.ID, c.Host, ""

@@ -50,7 +50,7 @@ func (t *Turn) Convert(generation int32, assignor string, stable bool, members [
 			stable = false
 		}
 	}
-	epoch := record.GroupEpoch{Epoch: generation, Hash: t.g.hash(t.Topics)}
+	epoch := record.GroupEpoch{Epoch: generation, Hash: t.hash()}
 	if !stable {
 		epoch.Epoch++
 	}

@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -105,7 +106,7 @@ func (t *Turn) Heartbeat(c Client, r *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.
 		t.replace(t.g.static[*r.InstanceID], id, r.MemberEpoch == Join)
 	}
 	before := t.had(id)
-	t.beat(c, id, t.wanted(c, id, r), has)
+	t.beat(c, id, wanted(t.g.Member(id), c, r), has)
 	m := t.g.members[id]
 	resp.MemberID, resp.MemberEpoch = &id, m.Current.Epoch
 	resp.HeartbeatIntervalMillis = int32(t.HeartbeatInterval)
@@ -120,11 +121,37 @@ func (t *Turn) Heartbeat(c Client, r *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.
 // atRest says that neither the member nor its group has any news for the other, as with nearly all heartbeats.
 func (t *Turn) atRest(c Client, m *Member, r *kmsg.ConsumerGroupHeartbeatRequest) bool {
 	g, now := t.g, m.Current
-	bare := r.InstanceID == nil && r.RackID == nil && r.RebalanceTimeoutMillis == -1 && r.Topics == nil &&
-		r.SubscribedTopicNames == nil && r.SubscribedTopicRegex == nil && r.ServerAssignor == nil
-	return bare && now != nil && now.State == record.Stable && now.Epoch == r.MemberEpoch &&
-		now.Epoch == g.Epoch() && now.Epoch == g.TargetEpoch() && g.seen == t.Catalog.Version && len(g.patterns) == 0 &&
+	return m.stays(c, r) && r.Topics == nil && now != nil && now.State == record.Stable && now.Epoch == r.MemberEpoch &&
+		now.Epoch == g.Epoch() && now.Epoch == g.TargetEpoch() && g.seen == t.Catalog.Version && len(g.patterns) == 0
+}
+
+// stays says that a heartbeat has nothing to say of its member.
+func (m *Member) stays(c Client, r *kmsg.ConsumerGroupHeartbeatRequest) bool {
+	return r.InstanceID == nil && r.RackID == nil && r.RebalanceTimeoutMillis == -1 &&
+		r.SubscribedTopicNames == nil && r.SubscribedTopicRegex == nil && r.ServerAssignor == nil &&
 		m.Info.Classic == nil && m.Info.ClientID == c.ID && m.Info.ClientHost == c.Host
+}
+
+// Growth is how many bytes a heartbeat adds to what is held of its sender. It changes nothing.
+func (g *Group) Growth(c Client, r *kmsg.ConsumerGroupHeartbeatRequest) int {
+	m := g.sender(r.MemberID, r.InstanceID)
+	if r.MemberEpoch < Join || m == nil && r.MemberEpoch != Join || m != nil && m.ID == r.MemberID && m.stays(c, r) {
+		return 0
+	}
+	return growth(m, r.MemberID, wanted(m, c, r))
+}
+
+// sender is the member that a request is of, or whose place it takes; nil: a new one.
+func (g *Group) sender(id string, instance *string) *Member {
+	return cmp.Or(g.Member(id), g.static[text(instance)])
+}
+
+func growth(m *Member, id string, wants *record.Member) int {
+	n := size(record.Key{ID: id}, wants)
+	if m != nil {
+		n -= size(record.Key{ID: m.ID}, m.Info)
+	}
+	return n
 }
 
 func (t *Turn) had(id string) assign.Assignment {
@@ -187,7 +214,7 @@ func (t *Turn) admit(r *kmsg.ConsumerGroupHeartbeatRequest, has *owned) protocol
 
 // full says that the sender would be one too many. A static member that comes back takes its own place (KAFKA-20601).
 func (t *Turn) full(id string, instance *string) bool {
-	return t.g.joined >= t.MaxSize && t.g.Member(id) == nil && t.g.static[text(instance)] == nil
+	return t.g.joined >= t.MaxSize && t.g.sender(id, instance) == nil
 }
 
 // within says whether all that is owned is in the set. Not known is no.
@@ -215,10 +242,10 @@ func (t *Turn) replace(old *Member, id string, joins bool) {
 	t.set(record.KindCurrent, id, &now)
 }
 
-// wanted is the member as the request has it: what it does not say stays.
-func (t *Turn) wanted(c Client, id string, r *kmsg.ConsumerGroupHeartbeatRequest) *record.Member {
+// wanted is the member as the request has it: what it does not say stays. m may be nil.
+func wanted(m *Member, c Client, r *kmsg.ConsumerGroupHeartbeatRequest) *record.Member {
 	var v record.Member
-	if m := t.g.Member(id); m != nil {
+	if m != nil {
 		v = *m.Info
 	}
 	v.Classic = nil
@@ -296,7 +323,7 @@ func (t *Turn) follow(raise bool) {
 	if !raise && g.epoch != nil && g.seen == t.Catalog.Version {
 		return
 	}
-	hash := g.hash(t.Topics)
+	hash := t.hash()
 	g.seen = t.Catalog.Version
 	if raise || g.epoch == nil || hash != g.epoch.Hash {
 		epoch := g.Epoch()

@@ -33,6 +33,8 @@ type Group struct {
 	matched   int64      // when it was begun last, in milliseconds since the epoch
 	matchedAt int64      // version of the cluster's metadata then
 	seen      int64      // version that the hash is of
+	hashed    int64      // see Turn.hash
+	hashedAt  int64      // version that it is of; -1: other topics are subscribed to since
 }
 
 // Member is one member, by the records that there are of it.
@@ -54,7 +56,7 @@ func New(name string) *Group {
 	return &Group{
 		name: name, members: make(map[string]*Member), regexes: make(map[string]*record.Regex),
 		static: make(map[string]*Member), names: make(map[string]int), patterns: make(map[string]int),
-		wishes: make(map[string]int), owners: make(map[place]int), seen: -1, matchedAt: -1,
+		wishes: make(map[string]int), owners: make(map[place]int), seen: -1, matchedAt: -1, hashedAt: -1,
 	}
 }
 
@@ -72,7 +74,7 @@ func (g *Group) Apply(k record.Key, v record.Value) (before record.Value) {
 		g.old = v != nil
 	case record.KindRegex:
 		r := g.regexes[k.ID]
-		before = record.Swap(&r, v)
+		before, g.hashedAt = record.Swap(&r, v), -1
 		if g.regexes[k.ID] = r; r == nil {
 			delete(g.regexes, k.ID)
 		}
@@ -94,9 +96,14 @@ func (g *Group) applyMember(k record.Key, v record.Value) (before record.Value) 
 	}
 	switch k.Kind {
 	case record.KindMember:
+		was, subscribed := m.Info, len(g.names)+len(g.patterns)
 		g.count(m, -1)
 		before = record.Swap(&m.Info, v)
 		g.count(m, 1)
+		if subscribed != len(g.names)+len(g.patterns) ||
+			was != nil && m.Info != nil && (was.Regex != m.Info.Regex || !slices.Equal(was.Topics, m.Info.Topics)) {
+			g.hashedAt = -1
+		}
 	case record.KindTarget:
 		before = record.Swap(&m.Target, v)
 	case record.KindCurrent:

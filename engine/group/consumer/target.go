@@ -29,9 +29,13 @@ func (g *Group) subscribed() []string {
 func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 // hash is of all that makes an assignment wrong when it changes: the subscribed topics that there
-// are, their ids and their numbers of partitions. 0: none.
-func (g *Group) hash(topics Topics) int64 {
-	return assign.Hash(g.subscribed(), topics)
+// are, their ids and their numbers of partitions. 0: none. It is kept: thousands of members may leave in one turn.
+func (t *Turn) hash() int64 {
+	g := t.g
+	if g.hashedAt != t.Catalog.Version {
+		g.hashed, g.hashedAt = assign.Hash(g.subscribed(), t.Topics), t.Catalog.Version
+	}
+	return g.hashed
 }
 
 // AssignJob is the computation of new targets, from a copy of what it needs.

@@ -113,6 +113,9 @@ func (s *stage) helpers() {
 // check asserts I1.
 func (s *stage) check() {
 	s.t.Helper()
+	if s.g.hashedAt == s.image && s.g.hashed != assign.Hash(s.g.subscribed(), s.topics) {
+		s.t.Fatalf("the hash is of other topics:\n%s", image(s.g))
+	}
 	for p, n := range s.g.owners {
 		if n != 1 {
 			s.t.Fatalf("%v has %d owners:\n%s", p, n, image(s.g))

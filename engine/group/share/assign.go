@@ -5,12 +5,16 @@ import (
 	"slices"
 
 	"millrace/engine/group/assign"
+	"millrace/engine/group/record"
 	"millrace/protocol"
 )
 
 // reader is a member while targets are computed.
 type reader struct {
 	id    string
+	last  *record.Target // may be nil
+	can   float64        // partitions that it could have
+	due   float64
 	quota int // partitions that it should have
 	has   assign.Assignment
 	count int
@@ -32,7 +36,7 @@ func (g *Group) assignment() []*reader {
 	var all []*reader
 	topics := make(map[string][]*reader)
 	for _, id := range sorted(g.members) {
-		r := &reader{id: id, sets: make(map[protocol.TopicID][]int32)}
+		r := &reader{id: id, last: g.members[id].target, sets: make(map[protocol.TopicID][]int32)}
 		all = append(all, r)
 		for _, name := range g.members[id].info.Topics {
 			topics[name] = append(topics[name], r)
@@ -42,8 +46,7 @@ func (g *Group) assignment() []*reader {
 	share(all, spots)
 	for _, s := range spots { // what was there stays
 		for _, r := range s.readers {
-			last := g.members[r.id].target
-			if len(s.holders) < s.wants && r.count < r.quota && last != nil && last.Has(s.Topic, s.Partition) {
+			if len(s.holders) < s.wants && r.count < r.quota && r.last != nil && r.last.Has(s.Topic, s.Partition) {
 				s.give(r)
 			}
 		}
@@ -100,27 +103,25 @@ func (g *Group) spots(topics map[string][]*reader) (list []*spot) {
 
 // share says how many holders each partition and how many partitions each member should have.
 func share(all []*reader, spots []*spot) {
-	can := make(map[*reader]float64) // partitions that it could have
 	for _, s := range spots {
 		for _, r := range s.readers {
-			can[r]++
+			r.can++
 		}
 	}
-	due := make(map[*reader]float64)
 	for _, s := range spots {
 		members := 0.0
 		for _, r := range s.readers {
-			members += 1 / can[r]
+			members += 1 / r.can
 		}
 		s.wants = max(1, ceil(members))
 		for _, r := range s.readers {
-			due[r] += float64(s.wants) / float64(len(s.readers))
+			r.due += float64(s.wants) / float64(len(s.readers))
 		}
 	}
 	sum := 0.0
 	for _, r := range all { // whole numbers whose sum is right
 		before := ceil(sum)
-		sum += due[r]
+		sum += r.due
 		r.quota = ceil(sum) - before
 	}
 }
@@ -142,14 +143,19 @@ func rest(all []*reader, spots []*spot) {
 		}
 	}
 	for _, r := range all {
+		if r.count > 0 || r.can == 0 {
+			continue
+		}
 		var best *spot
-		for _, s := range spots {
-			if r.count == 0 && slices.Contains(s.readers, r) && (best == nil || len(s.holders) < len(best.holders)) {
+		reads := false
+		for i, s := range spots {
+			if i == 0 || s.Topic != spots[i-1].Topic {
+				reads = slices.Contains(s.readers, r)
+			}
+			if reads && (best == nil || len(s.holders) < len(best.holders)) {
 				best = s
 			}
 		}
-		if best != nil {
-			best.give(r)
-		}
+		best.give(r)
 	}
 }

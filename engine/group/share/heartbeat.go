@@ -106,6 +106,18 @@ func (g *Group) Heartbeat(t *group.Turn, c group.Client, r *kmsg.ShareGroupHeart
 	return resp, g.settle(t)
 }
 
+// Growth is how many bytes a heartbeat adds to what is held of its sender. It changes nothing.
+func (g *Group) Growth(c group.Client, r *kmsg.ShareGroupHeartbeatRequest) int {
+	m, k := g.members[r.MemberID], record.Key{ID: r.MemberID}
+	switch {
+	case r.MemberEpoch == Leave || g.admit(m, r) != protocol.None:
+		return 0
+	case m == nil:
+		return size(k, wanted(nil, c, r))
+	}
+	return size(k, wanted(m, c, r)) - size(k, m.info)
+}
+
 // settle is begin, unless nothing has changed since all was in order: it goes through every partition.
 func (g *Group) settle(t *group.Turn) *Begin {
 	version := g.o.Version()

@@ -211,16 +211,16 @@ func (g *Group) Initialized() []record.Named {
 // States are the partitions that have a state, or may have one.
 func (g *Group) States() []record.Named {
 	now := g.known()
-	all := union(now.Initialized, now.Initializing)
+	more := slices.Clone(now.Initializing)
 	for _, t := range now.Deleting {
 		if _, count, ok := g.o.Topics.ByID(t.Topic); ok {
 			for n := range count {
 				t.Partitions = append(t.Partitions, n)
 			}
-			all = union(all, []record.Named{t})
+			more = append(more, t)
 		}
 	}
-	return slices.DeleteFunc(all, g.gone)
+	return slices.DeleteFunc(union(now.Initialized, more), g.gone)
 }
 
 // Ends notes that the states of topics are being deleted; all is of States. When they are gone Ended says so.

@@ -21,7 +21,7 @@ func TestStickyAssignor(t *testing.T) {
 			if r.IntN(2) == 0 {
 				s.Changelogs = []record.TopicInfo{{Name: "log"}}
 			}
-			parts = append(parts, part{s, 1 + r.Int32N(9)})
+			parts = append(parts, part{Subtopology: s, tasks: 1 + r.Int32N(9)})
 			all += int(parts[i].tasks)
 		}
 		standbys := r.IntN(3)
@@ -98,7 +98,7 @@ func given(t *testing.T, parts []part, members []Member, got []record.Roles, sta
 }
 
 func BenchmarkStickyAssignor(b *testing.B) {
-	parts := []part{{&record.Subtopology{ID: "0", Changelogs: make([]record.TopicInfo, 1)}, 10_000}}
+	parts := []part{{&record.Subtopology{ID: "0", Changelogs: make([]record.TopicInfo, 1)}, 10_000, nil}}
 	members := make([]Member, 200)
 	for i := range members {
 		members[i] = Member{ID: fmt.Sprint(i), Info: &record.StreamsMember{Process: fmt.Sprint(i / 4)}}

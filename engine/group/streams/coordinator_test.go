@@ -127,8 +127,8 @@ func (l *local) finish() {
 			l.c.Appended(l.time(), a.Ticket, l.refuses, &l.out)
 		}
 	}
-	for _, w := range l.service.Take() {
-		for _, t := range w.Topics {
+	for group := range l.service.missing {
+		for _, t := range l.service.Take(group) {
 			l.set(t.Name, t.Partitions)
 		}
 	}

@@ -138,12 +138,7 @@ func (t *Turn) read(tasks record.Tasks, visit func(topic string, partitions []in
 		if p == nil {
 			continue
 		}
-		names := slices.Clone(p.Sources)
-		for i := range p.Repartitions {
-			names = append(names, p.Repartitions[i].Name)
-		}
-		slices.Sort(names)
-		for _, name := range slices.Compact(names) {
+		for _, name := range p.reads {
 			_, count, _ := t.Topics.ByName(name)
 			if end, _ := slices.BinarySearch(s.Partitions, count); end > 0 {
 				visit(name, s.Partitions[:end])

@@ -29,7 +29,7 @@ func (t *Turn) Heartbeat(c Client, r *Request) *Response {
 	if m != nil {
 		before = m.current().Assigned
 	}
-	wants := t.wanted(c, m, r)
+	wants := wanted(c, m, r)
 	changed := m == nil || !same(m.Info, wants)
 	if changed {
 		t.set(record.KindStreamsMember, id, own(wants))
@@ -61,6 +61,22 @@ func (t *Turn) Heartbeat(c Client, r *Request) *Response {
 		resp.EndpointInformationEpoch, g.endpoints, g.shutdownBy = 0, 0, ""
 	}
 	return resp
+}
+
+// growth is how many bytes a heartbeat adds to what is held of its sender, and of the topology. It changes nothing.
+func (g *Group) growth(c Client, r *Request) int {
+	m, k := g.Member(r.MemberID), record.Key{ID: r.MemberID}
+	if r.MemberEpoch < Join || m == nil && r.MemberEpoch != Join {
+		return 0
+	}
+	n := size(k, wanted(c, m, r))
+	if m != nil {
+		n -= size(k, m.Info)
+	}
+	if g.topology == nil && r.Topology != nil {
+		n += size(record.Key{}, topology(r.Topology))
+	}
+	return n
 }
 
 // newResponse has a list of statuses that is empty. With a null one a client would keep those that it has, and
@@ -177,7 +193,7 @@ func (p *plan) check(r *Request) *refusal {
 }
 
 // wanted is the member as the request has it: what it does not say stays.
-func (t *Turn) wanted(c Client, m *Member, r *Request) *record.StreamsMember {
+func wanted(c Client, m *Member, r *Request) *record.StreamsMember {
 	v := record.StreamsMember{RebalanceTimeout: -1, TopologyEpoch: -1}
 	if m != nil {
 		v = *m.Info

@@ -16,26 +16,21 @@ const KindName = "streams"
 
 // Service is the streams groups of a core: what they need of it, and what they ask of it.
 type Service struct {
-	World   func(group string) World // but for Now
-	missing []Wanted
+	World   func(group string) World      // but for Now
+	missing map[string][]record.TopicInfo // by group
 }
 
-// Take is the internal topics that are to be created, each time only what is new. A group asks again
-// until they are there.
-func (s *Service) Take() []Wanted {
-	missing := s.missing
-	s.missing = nil
+// Take is the internal topics that a group's last heartbeat found missing, once. A group asks again until they are
+// there.
+func (s *Service) Take(group string) []record.TopicInfo {
+	missing := s.missing[group]
+	delete(s.missing, group)
 	return missing
-}
-
-// Wanted are internal topics that a group needs.
-type Wanted struct {
-	Group  string
-	Topics []record.TopicInfo
 }
 
 // Kind is how streams groups are among the groups of a coordinator.
 func (s *Service) Kind() group.Kind {
+	s.missing = make(map[string][]record.TopicInfo)
 	return group.Kind{
 		Name: KindName, Replaces: true,
 		Records: []int16{
@@ -65,7 +60,7 @@ func (m *members) turn(t *group.Turn, do func(t *Turn)) {
 		t.Timer(v.Name, time.Duration(v.After)*time.Millisecond)
 	}
 	if len(own.Missing) > 0 {
-		m.service.missing = append(m.service.missing, Wanted{m.name, own.Missing})
+		m.service.missing[m.name] = own.Missing
 	}
 	if j := own.Assign; j != nil {
 		t.Work(func() any { return j.Run() }, func(t *group.Turn, v any) {
@@ -116,6 +111,7 @@ func Heartbeat(c Client, r *Request) group.Ask {
 	name, leaves := strings.Clone(r.Group), r.MemberEpoch < 0
 	return group.Ask{
 		Kind: KindName, Group: name, Request: r, Create: r.MemberEpoch == Join,
+		Growth: func(m group.Members, req kmsg.Request) int { return m.(*members).growth(c, req.(*Request)) },
 		Serve: func(m group.Members, t *group.Turn, req kmsg.Request) (resp kmsg.Response) {
 			s := m.(*members)
 			s.turn(t, func(t *Turn) { resp = t.Heartbeat(c, req.(*Request)) })

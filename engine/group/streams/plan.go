@@ -38,6 +38,7 @@ type plan struct {
 type part struct {
 	*record.Subtopology
 	tasks int32
+	reads []string // its source and repartition topics, each once and in order
 }
 
 func findPart(parts []part, id string) (int, bool) {
@@ -278,7 +279,12 @@ func (w *planner) finish(p *plan) *wrong {
 		if tasks += int(n); tasks > mostTasks {
 			return badly("The topology has more than %d tasks.", mostTasks)
 		}
-		p.parts = append(p.parts, part{s, n})
+		reads := slices.Clone(s.Sources)
+		for i := range s.Repartitions {
+			reads = append(reads, s.Repartitions[i].Name)
+		}
+		slices.Sort(reads)
+		p.parts = append(p.parts, part{s, n, slices.Clone(slices.Compact(reads))})
 		for _, t := range slices.Concat(s.Repartitions, s.Changelogs) {
 			if t.Partitions == 0 {
 				t.Partitions = w.counts[t.Name]

@@ -1,0 +1,80 @@
+package group_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/engine/group"
+	"millrace/engine/group/consumer"
+	"millrace/engine/group/share"
+	"millrace/engine/group/streams"
+)
+
+// sends is a request in which a member says a text of itself. It joins at epoch 0, and heard gets its next one.
+type sends func(r *rig, who string, epoch int32, text string, heard func(epoch int32))
+
+func consumerSends(r *rig, who string, epoch int32, text string, heard func(int32)) {
+	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	req.Version, req.Group, req.MemberID, req.MemberEpoch, req.RackID = 1, "g", who, epoch, &text
+	req.RebalanceTimeoutMillis, req.SubscribedTopicNames = 10_000, []string{"t"}
+	req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	r.c.ConsumerHeartbeat(r.now, ask(r, func(x *kmsg.ConsumerGroupHeartbeatResponse) { heard(x.MemberEpoch) }),
+		consumer.Client{}, req, &r.out)
+}
+
+// classicSends has them join a group of the consumer protocol.
+func classicSends(r *rig, who string, _ int32, text string, heard func(int32)) {
+	if who == "0" {
+		consumerSends(r, who, 0, "rack", heard)
+		return
+	}
+	wants := (&kmsg.ConsumerMemberMetadata{Topics: []string{"t"}, UserData: []byte(text)}).AppendTo(nil)
+	r.c.Join(r.now, ask(r, func(*kmsg.JoinGroupResponse) {}), group.Client{}, &kmsg.JoinGroupRequest{
+		Version: 3, Group: "g", SessionTimeoutMillis: 10_000, ProtocolType: "consumer",
+		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: wants}},
+	}, &r.out)
+}
+
+func streamsSends(r *rig, who string, epoch int32, text string, heard func(int32)) {
+	req := streamsBeat(who, epoch)
+	req.ClientTags = []kmsg.StreamsGroupHeartbeatRequestClientTag{{Key: "k", Value: text}}
+	r.c.Serve(r.now, ask(r, func(x *streams.Response) { heard(x.MemberEpoch) }), streams.Heartbeat(streams.Client{}, req), &r.out)
+}
+
+func shareSends(r *rig, who string, epoch int32, text string, heard func(int32)) {
+	req := &kmsg.ShareGroupHeartbeatRequest{GroupID: "g", MemberID: who, MemberEpoch: epoch, SubscribedTopicNames: []string{text}}
+	r.c.Serve(r.now, ask(r, func(x *shareAnswer) { heard(x.MemberEpoch) }), group.Ask{
+		Kind: share.Name, Group: "g", Request: req, Create: epoch == 0, Refuse: refuseShare,
+		Growth: func(m group.Members, _ kmsg.Request) int { return m.(*share.Group).Growth(group.Client{}, req) },
+		Serve: func(m group.Members, t *group.Turn, _ kmsg.Request) kmsg.Response {
+			resp, _ := m.(*share.Group).Heartbeat(t, group.Client{}, req)
+			return resp
+		},
+	}, &r.out)
+}
+
+// Members come small, and then say much of themselves.
+func TestMembersOfAllTypesGrowWithinTheBound(t *testing.T) {
+	const most = 1 << 20
+	for name, send := range map[string]sends{
+		"consumer": consumerSends, "classic": classicSends, "streams": streamsSends, "share": shareSends,
+	} {
+		r, epochs := newRig(t, 1<<20), make([]int32, 100)
+		r.o.Memory = most
+		r.c = group.New(r.o)
+		r.load(r.c, nil, &r.out)
+		for _, text := range []string{"x", strings.Repeat("x", 30_000)} {
+			for i := range epochs {
+				send(r, fmt.Sprint(i), epochs[i], text, func(epoch int32) { epochs[i] = epoch })
+				r.take()
+				r.drain()
+			}
+		}
+		if held, _ := r.c.Memory(); held < most/2 || held > most+10_000 { // assignments are not refused
+			t.Errorf("%s: %d bytes are held", name, held)
+		}
+	}
+}
