@@ -225,7 +225,7 @@ const anyFollowerTakes = 1 << 20
 
 // spreads says whether a batch can be committed. One that cannot would end the partition's acks=all for good.
 func (c *Core) spreads(p *partition, bytes int) bool {
-	return !p.Shared() || p.Spreads(bytes, p.topic.policy.Min(p.Meta()))
+	return bytes <= anyFollowerTakes || !p.Shared() || p.Spreads(bytes, p.topic.policy.Min(p.Meta()))
 }
 
 // mayStore says whether so many bytes can be stored, or later.
@@ -233,7 +233,7 @@ func (c *Core) mayStore(p *partition, bytes int) (code protocol.Code, wait bool)
 	switch {
 	case c.draining:
 		return protocol.NotLeaderOrFollower, false // retriable: the broker is about to end
-	case int64(bytes) > c.pool.Budget()/partShare, bytes > anyFollowerTakes && !c.spreads(p, bytes):
+	case int64(bytes) > c.pool.Budget()/partShare, !c.spreads(p, bytes):
 		return protocol.MessageTooLarge, false
 	}
 	switch c.shard.Admit(bytes) {

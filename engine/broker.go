@@ -90,7 +90,7 @@ func Start(cfg Config, open OpenQuorum) (*Broker, error) {
 	_, _ = crand.Read(b.cfg.entropy[:]) // never fails, says its documentation
 	steps := []func() error{
 		b.listen, b.openDir, func() error { return b.openQuorum(open) }, b.openStorage, b.openRings,
-		b.register, b.bootstrap, b.purge, b.launch,
+		b.register, b.bootstrap, b.warnOfFlushes, b.purge, b.launch,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {

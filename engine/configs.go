@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"maps"
 	"net"
 	"slices"
@@ -139,4 +140,23 @@ func logConfig(name string, t *configdef.TopicConfig) segment.LogConfig {
 		cfg.RetentionBytes, cfg.RetentionMillis, cfg.Compact = -1, -1, false
 	}
 	return cfg
+}
+
+// warnOfFlushes names stored configs that would be refused now: they were imported, or set under another durability.
+func (b *Broker) warnOfFlushes() error {
+	if b.cfg.Durability == segment.Fsync {
+		return nil
+	}
+	img, count, example := b.quorum.Image(), 0, ""
+	topics, brokers := img.ConfigResources(raftmeta.ResourceTopic), img.ConfigResources(raftmeta.ResourceBroker)
+	for _, r := range append(topics, brokers...) {
+		for _, p := range configdef.Flushes(img.Configs(r).Map()) {
+			count, example = count+1, p.Name+" of "+cmp.Or(r.Name, "all brokers")
+		}
+	}
+	if count > 0 {
+		b.cfg.Log.Warn("configs promise that records are flushed, which durability=write does not do", "configs", count,
+			"such_as", example)
+	}
+	return nil
 }

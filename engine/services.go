@@ -189,7 +189,7 @@ func (l local) Append(v batch.View, g producer.Guard, committed func(protocol.Co
 	if code := l.c.mayAppend(l.p, acksAll); code != protocol.None {
 		return code, false
 	}
-	if len(v) > l.c.batchMax(l.p.topic) {
+	if len(v) > l.c.batchMax(l.p.topic) || !l.c.spreads(l.p, len(v)) {
 		return protocol.MessageTooLarge, false
 	}
 	if v.IsTransactional() {

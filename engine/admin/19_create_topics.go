@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -107,6 +108,10 @@ func (k *Cluster) wantedTopic(t *kmsg.CreateTopicsRequestTopic, again bool) (
 			}
 			spec.Assignment[a.Partition] = a.Replicas
 		}
+	}
+	if n := len(img.Brokers()); raftmeta.InternalTopic(t.Topic) && n < min(int(t.ReplicationFactor), k.Size) {
+		return raftmeta.NewTopic{}, raftmeta.Item{Code: protocol.InvalidReplicationFactor, // Plan would lower it
+			Message: fmt.Sprintf("%d brokers of %d have registered.", n, k.Size)}
 	}
 	return raftmeta.Plan(img, spec, id, k.Defaults())
 }

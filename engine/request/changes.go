@@ -104,6 +104,10 @@ func (rq *Request) tellChanges(resp kmsg.Response) {
 		rq.tellForgotten(rq.Message.(*kmsg.OffsetDeleteRequest), resp)
 	case *kmsg.OffsetCommitResponse:
 		rq.tellReset(rq.Message.(*kmsg.OffsetCommitRequest), resp)
+	case *kmsg.AlterShareGroupOffsetsResponse:
+		rq.tellSharesSet(rq.Message.(*kmsg.AlterShareGroupOffsetsRequest), resp)
+	case *kmsg.DeleteShareGroupOffsetsResponse:
+		rq.tellSharesForgotten(rq.Message.(*kmsg.DeleteShareGroupOffsetsRequest), resp)
 	case *kmsg.WriteTxnMarkersResponse:
 		rq.tellEnded(rq.Message.(*protocol.TxnMarkersRequest), resp)
 	default:
@@ -229,7 +233,7 @@ func (rq *Request) tellOffsets(done, group, listed string, list *items, code int
 // NoteCommit has commits from outside a group told: that is how tools reset offsets. Consumers that choose their
 // partitions themselves commit like this all the time, so it is once a connection, which may be gone at the answer.
 func (rq *Request) NoteCommit(req *kmsg.OffsetCommitRequest) {
-	if cn := rq.Conn(); cn != nil && !cn.ToldReset && req.Generation < 0 && req.MemberID == "" {
+	if cn := rq.Conn(); cn != nil && !cn.ToldReset && req.Generation < 0 {
 		cn.ToldReset, rq.resets = true, true
 	}
 }
@@ -249,6 +253,33 @@ func (rq *Request) tellReset(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCom
 		}
 	}
 	rq.tellOffsets("set", req.Group, "offsets", list, code)
+}
+
+func (rq *Request) tellSharesSet(req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse) {
+	list, code := new(items), resp.ErrorCode
+	for i, t := range resp.Topics {
+		for j, p := range t.Partitions {
+			if p.ErrorCode != 0 || i >= len(req.Topics) || j >= len(req.Topics[i].Partitions) {
+				code = p.ErrorCode
+				continue
+			}
+			list.add(Short(t.Topic) + "/" + offsetText(p.Partition, req.Topics[i].Partitions[j].StartOffset))
+		}
+	}
+	rq.tellOffsets("set", req.GroupID, "offsets", list, code)
+}
+
+func (rq *Request) tellSharesForgotten(req *kmsg.DeleteShareGroupOffsetsRequest,
+	resp *kmsg.DeleteShareGroupOffsetsResponse) {
+	list, code := new(items), resp.ErrorCode
+	for _, t := range resp.Topics {
+		if t.ErrorCode != 0 {
+			code = t.ErrorCode
+			continue
+		}
+		list.add(Short(t.Topic))
+	}
+	rq.tellOffsets("deleted", req.GroupID, "topics", list, code)
 }
 
 // tellEnded tells of transactions that were ended past their coordinator, as tools do with those that hang.

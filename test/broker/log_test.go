@@ -170,3 +170,31 @@ func TestResetInPartIsToldAsBoth(t *testing.T) {
 	p.says(t, "offsets set", "offsets", "plain/0:7")
 	p.says(t, "offsets not set", "result", "UNKNOWN_TOPIC_OR_PARTITION")
 }
+
+// There are other ways to topics and offsets than the usual ones.
+func TestChangesOnTheSideAreTold(t *testing.T) {
+	p := Start(t, "", append(small, "--log-format", "json")...)
+	p.prints(t, "topic create plain -p 1 -c flush.messages=1", 0, "")
+	p.prints(t, "group seek g --to latest --topic plain", 0, "")
+	named := commitOf("h", 7).(*kmsg.OffsetCommitRequest)
+	named.MemberID = "nobody"
+	join := kmsg.NewPtrStreamsGroupHeartbeatRequest()
+	join.Group, join.MemberID, join.RebalanceTimeoutMillis = "app", "m", 1000
+	join.ActiveTasks, join.StandbyTasks, join.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+	join.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
+		{SubtopologyID: "0", SourceTopics: []string{"plain"}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: "store"}}}}}
+	conn := p.Dial(t)
+	for _, req := range []kmsg.Request{named, join,
+		&kmsg.AlterShareGroupOffsetsRequest{GroupID: "s", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
+			Topic: "plain", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 9}}}}},
+		&kmsg.DeleteShareGroupOffsetsRequest{GroupID: "s", Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "plain"}}},
+	} {
+		exchange(t, conn, req)
+	}
+	p.says(t, "offsets set", "group", "h", "offsets", "plain/0:7")
+	p.says(t, "topic created by its first use", "topic", "store", "api", "StreamsGroupHeartbeat", "principal", "User:ANONYMOUS")
+	p.says(t, "offsets set", "group", "s", "offsets", "plain/0:9")
+	p.says(t, "offsets deleted", "group", "s", "topics", "plain")
+	p = p.Again(t, false, append(small, "--log-format", "json", "--durability", "write")...)
+	p.says(t, "configs promise that records are flushed, which durability=write does not do", "such_as", "flush.messages of plain")
+}
