@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -23,6 +24,7 @@ type membership struct {
 
 	// Of core 0.
 	next    clock.Instant // heartbeat
+	pace    time.Duration // that the last lease asks for: the controller's sessions may be shorter than here
 	leaving clock.Instant // it waits so long for the others to take over; 0: it stays
 	stopBy  clock.Instant // the cores stop then, however long sessions are
 	left    bool
@@ -65,7 +67,7 @@ func (c *Core) heartbeatNow() {
 		on.firsts.expire(on.now.Mono)
 		ok()
 	}, func() {
-		pause, sent := c.cfg.Cluster.Heartbeat, c.now.Mono
+		pause, sent := min(c.cfg.Cluster.Heartbeat, cmp.Or(m.pace, c.cfg.Cluster.Heartbeat)), c.now.Mono
 		if m.joined != nil || m.leaving != 0 {
 			pause = eagerHeartbeat
 		}
@@ -99,8 +101,10 @@ func (c *Core) leased(sent clock.Instant, l raftmeta.Lease) {
 		})
 	}
 	c.watchClock(l.Majority)
-	if next := sent.Add(l.For / 3); l.For > 0 && next < m.next { // the controller's sessions may be shorter than here
-		c.heartbeatAt(next)
+	if l.For > 0 {
+		if m.pace = l.For / 3; sent.Add(m.pace) < m.next {
+			c.heartbeatAt(sent.Add(m.pace))
+		}
 	}
 	if m.joined != nil && l.For > 0 && self.Active() {
 		c.tell(m.joined)
@@ -133,7 +137,11 @@ func (c *Core) leave() {
 		m.leaving = min(c.now.Mono.Add(leavePatience*c.cfg.Cluster.Session), m.stopBy)
 		c.timers.after(m.leaving, func(c *Core) { c.stopAll(0) })
 	}
-	if m.left || c.now.Mono >= m.lease { // nobody is there to take over
+	silent := m.lease
+	if m.controller == c.cfg.NodeID { // its own leases are short, and an election may be under way
+		silent = silent.Add(c.cfg.Cluster.Session / 2)
+	}
+	if m.left || c.now.Mono >= silent { // nobody is there to take over
 		c.stopAll(0)
 		return
 	}

@@ -187,9 +187,7 @@ func (n *Node) Heartbeat(h raftmeta.Heartbeat, done func(raftmeta.Lease, error))
 		beat := &Beat{h, n.raft().LastIndex(), n.want()}
 		a, err := n.askOf(id, &Request{Heartbeat: beat}, peerport.Patience)
 		lease := cmp.Or(a, new(Answer)).Lease
-		if lease.For > 0 {
-			n.granted.Store(int64(lease.For))
-		}
+		n.office.leased(lease.For)
 		if lease.Majority != 0 {
 			n.ahead.Store(h.Wall - lease.Majority)
 		}

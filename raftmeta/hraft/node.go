@@ -61,7 +61,6 @@ type Node struct {
 	office  office
 	waiting atomic.Int32 // proposals
 	ahead   atomic.Int64 // QuorumFigures.ClockAhead
-	granted atomic.Int64 // the last Lease.For that this broker was given
 	broken  atomic.Int32 // requests of raft, since watchCommits last looked
 	silent  atomic.Bool  // it sends nothing of raft: see watchCommits
 	told    sync.Map     // by node: when the log last said that it cannot be reached

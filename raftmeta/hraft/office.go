@@ -25,6 +25,8 @@ type office struct {
 	verified   time.Time              // when a majority last said that it leads
 	progress   map[raft.ServerID]raftmeta.Server
 	wants      map[raft.ServerID]Want // by their last heartbeats
+	granted    time.Duration          // the longest lease of this broker that may not be over: others have the like
+	grantedAt  time.Time
 
 	members sync.Mutex    // one change of them at a time
 	last    raft.ServerID // the last leader that the loop saw
@@ -33,6 +35,14 @@ type office struct {
 }
 
 func now() clock.Instant { return clock.System{}.Now().Mono }
+
+func (o *office) leased(d time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if d >= o.granted || time.Since(o.grantedAt) > 2*o.granted {
+		o.granted, o.grantedAt = d, time.Now()
+	}
+}
 
 func (n *Node) inOffice() bool {
 	o, r := &n.office, n.raft()
@@ -128,7 +138,7 @@ func (n *Node) takeOffice(predecessor protocol.NodeID) bool {
 	defer o.mu.Unlock()
 	o.controller, o.term = controller.New(n.c.Controller, now()), term
 	o.progress, o.wants, o.since = map[raft.ServerID]raftmeta.Server{}, map[raft.ServerID]Want{}, time.Now()
-	o.controller.Succeed(now(), n.Image(), predecessor, time.Duration(n.granted.Load()))
+	o.controller.Succeed(now(), n.Image(), predecessor, o.granted)
 	go n.probe(predecessor)
 	return true
 }

@@ -106,19 +106,14 @@ func TestBatchTooLargeForAllFollowersIsRefused(t *testing.T) {
 // Amid a rolling change to longer sessions.
 func TestSlowHeartbeatsUnderAControllerOfShortSessions(t *testing.T) {
 	c := planTrio(t)
-	c.start().do("topic create t -p 3 -r 3")
-	n, err := c.Controller()
-	must(t, err)
-	slow := c.Nodes[int(n.ID)%len(c.Nodes)]
-	_, err = slow.Stop(readyWait)
-	must(t, err)
+	slow := c.start().Add(1).Nodes[3] // it has no vote, so it never is the controller
 	slow.Args = []string{"--set", "broker.heartbeat.interval.ms=10000", "--set", "broker.session.timeout.ms=60000"}
 	must(t, c.Launch(t.Context(), slow))
 	must(t, c.Whole(t.Context()))
 	last, timely := int64(0), 0
 	await(t, "heartbeats within the controller's sessions", func() bool {
 		q, _ := c.Quorum()
-		for _, v := range q.CurrentVoters {
+		for _, v := range q.Observers {
 			if at := v.LastFetchTimestamp; v.ReplicaID == slow.ID && at > last {
 				if gap := at - last; gap > 500 && gap < 3000 { // those of its start are quicker
 					timely++
