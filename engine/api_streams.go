@@ -78,32 +78,44 @@ func (c *Core) streamsHeartbeat(rq *request.Request, req *kmsg.StreamsGroupHeart
 			}
 			return may
 		}
+		var missing []record.TopicInfo
+		client.Misses = func(topics []record.TopicInfo) { missing = topics }
 		on.groups.Ask(func(resp kmsg.Response) {
-			topics, partitions := on.toCreate(req.Group)
-			on.call(home, func(c *Core) {
-				if partitions > 0 && rq.Conn() != nil && rq.Mutate(partitions, true) { // else its members ask again
-					c.call(on.id, func(on *Core) {
-						for _, t := range topics {
-							on.createFor(req.Group, t, func() {
-								on.call(home, func(*Core) { rq.TellFirstUse(t.Name, int(t.Partitions), protocol.None) })
-							})
-						}
-					})
-				}
-				rq.Answer(resp)
-			})
+			on.createInternal(rq, home, req.Group, missing)
+			on.call(home, func(*Core) { rq.Answer(resp) })
 		}, func(tok group.Token, out *group.Effects) {
 			on.groups.rules.Serve(on.now, tok, streams.Heartbeat(client, req), out)
 		})
 	})
 }
 
-// toCreate are internal topics that a streams group misses. Its members ask again until they are there, so these have
-// no more partitions than one CreateTopics may.
-func (c *Core) toCreate(group string) (topics []record.TopicInfo, partitions int) {
-	s := &c.groups.streams
+// createInternal has internal topics made for the sender of a heartbeat, which came in on home, if its quota is not in
+// debt. Members ask again until all are there.
+func (c *Core) createInternal(rq *request.Request, home int, group string, missing []record.TopicInfo) {
+	topics, partitions := c.groups.streams.claim(c, missing)
+	if len(topics) == 0 {
+		return
+	}
+	c.call(home, func(at *Core) {
+		paid := at.net.Pays(rq.Conn(), partitions)
+		at.call(c.id, func(*Core) {
+			for _, t := range topics {
+				if !paid {
+					delete(c.groups.streams.creating, t.Name)
+					continue
+				}
+				c.createFor(group, t, func() {
+					c.call(home, func(*Core) { rq.TellFirstUse(t.Name, int(t.Partitions), protocol.None) })
+				})
+			}
+		})
+	})
+}
+
+// claim notes as being created those that nobody is at, with no more partitions than one CreateTopics may have.
+func (s *streamsGroups) claim(c *Core, missing []record.TopicInfo) (topics []record.TopicInfo, partitions int) {
 	maps.DeleteFunc(s.failed, func(_ string, f failure) bool { return f.until <= c.now.Mono })
-	for _, t := range s.Take(group) {
+	for _, t := range missing {
 		if s.creating[t.Name] || s.failed[t.Name].why != "" || c.topics.image.Topic(t.Name) != nil {
 			continue
 		}
@@ -111,17 +123,14 @@ func (c *Core) toCreate(group string) (topics []record.TopicInfo, partitions int
 		if partitions+n > raftmeta.MaxPartitionsPerRequest {
 			break
 		}
-		topics, partitions = append(topics, t), partitions+n
+		topics, partitions, s.creating[t.Name] = append(topics, t), partitions+n, true
 	}
 	return topics, partitions
 }
 
-// createFor has the quorum create a topic for a streams group, and calls made if it does.
+// createFor has the quorum create a topic that was claimed, and calls made if it does.
 func (c *Core) createFor(group string, t record.TopicInfo, made func()) {
 	s := &c.groups.streams
-	if s.creating[t.Name] {
-		return
-	}
 	ended := func(it raftmeta.Item) {
 		delete(s.creating, t.Name)
 		switch it.Code {
@@ -139,7 +148,6 @@ func (c *Core) createFor(group string, t record.TopicInfo, made func()) {
 		ended(it)
 		return
 	}
-	s.creating[t.Name] = true
 	c.propose(raftmeta.CreateTopics{Topics: []raftmeta.NewTopic{topic}}, func(o raftmeta.Outcome, err error) {
 		if err != nil {
 			ended(raftmeta.Item{Code: protocol.RequestTimedOut})

@@ -144,6 +144,15 @@ func (s *Set) Mutate(cn *Conn, partitions int, strict bool) (may bool) {
 	return true
 }
 
+// Pays is a strict Mutate that mutes nobody: for what is made on the side of a request that must go on, as a
+// heartbeat. A connection that is gone cannot pay.
+func (s *Set) Pays(cn *Conn, partitions int) bool {
+	if !s.quotas.On() {
+		return true
+	}
+	return cn != nil && s.quotas.Wait(&cn.throttle.account, quota.Mutations) <= 0 && s.Mutate(cn, partitions, true)
+}
+
 // ThrottleMillis is what a response says in throttle_time_ms: for how long its connection stays muted.
 func (s *Set) ThrottleMillis(cn *Conn) int32 {
 	if cn == nil || cn.throttle.slot == 0 {

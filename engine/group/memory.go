@@ -27,6 +27,9 @@ const pendingShare = 16
 // each. Names as people give them count for nothing.
 func keyCost(name string) int { return max(len(name)-100, 0) }
 
+// freeNames of keyCost may be on their way in a commit that only replaces offsets, whatever is held.
+const freeNames = 64 << 10
+
 // Memory is what groups hold, by estimate, and what they may hold.
 func (c *Coordinator) Memory() (held, most int64) { return int64(c.bytes), int64(c.o.Memory) }
 
@@ -98,7 +101,7 @@ func (c *Coordinator) spareJoin(g *group, req *kmsg.JoinGroupRequest) bool {
 // spareCommit is spare for the offsets of a commit that have no error yet. pending: those that
 // are there stay, too.
 func (g *group) spareCommit(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, pending bool) bool {
-	n := 0
+	n, names := 0, 0
 	for i := range resp.Topics {
 		slots := g.offsets.topics[resp.Topics[i].Topic]
 		if slots == nil {
@@ -116,12 +119,12 @@ func (g *group) spareCommit(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetComm
 			if s := slots.at(p.Partition); pending {
 				n += size + pendingOffsetCost + g.offsets.key
 			} else if s != nil {
-				// No credit, and a long name counts for the record: a request can name a partition again and again.
-				n += max(size-len(s.metadata), 0) + g.offsets.key
+				n += max(size-len(s.metadata), 0) // no credit: a request can name a partition again and again
+				names += g.offsets.key
 			} else {
 				n += size + slotCost + g.offsets.key
 			}
 		}
 	}
-	return g.c.spare(n, len(g.offsets.topics) == 0 && len(g.members) == 0)
+	return g.c.spare(n+max(names-freeNames, 0), len(g.offsets.topics) == 0 && len(g.members) == 0)
 }

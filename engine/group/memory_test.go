@@ -231,4 +231,8 @@ func TestRepeatedCommitsOfALongNameAreBounded(t *testing.T) {
 	if last := s.lines[len(s.lines)-1]; !strings.Contains(last, "t-0=COORDINATOR_NOT_AVAILABLE") {
 		t.Error(last)
 	}
+	s.c.o.Memory = 1
+	if s.run(commit); s.lines[len(s.lines)-1] != "commit: t-0=NONE" {
+		t.Error("what takes no more memory:", s.lines[len(s.lines)-1])
+	}
 }

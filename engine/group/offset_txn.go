@@ -21,7 +21,10 @@ func (c *Coordinator) CommitInTxn(now clock.Now, tok Token, txn coord.Txn, req *
 	plain := ofTxn(req)
 	resp := plain.ResponseKind().(*kmsg.OffsetCommitResponse)
 	valid := c.resolveCommits(plain, resp)
-	showRepeats := hideRepeats(resp)
+	showRepeats := func() {}
+	if valid > fewOffsets {
+		showRepeats = hideRepeats(resp)
+	}
 	answer := func() {
 		showRepeats()
 		c.reply(tok, inTxn(req, resp))

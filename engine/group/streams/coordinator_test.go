@@ -11,6 +11,7 @@ import (
 
 	"millrace/engine/coord"
 	"millrace/engine/group"
+	"millrace/engine/group/record"
 	"millrace/internal/clock"
 	"millrace/protocol"
 )
@@ -24,6 +25,7 @@ type local struct {
 	out     group.Effects
 	tok     group.Token
 	answers map[group.Token]kmsg.Response
+	missing []record.TopicInfo
 	refuses protocol.Code // of every batch
 }
 
@@ -75,7 +77,8 @@ func (l *local) answer(req kmsg.Request) kmsg.Response {
 		if resp := Check(r); resp != nil {
 			return resp
 		}
-		l.c.Serve(l.time(), tok, Heartbeat(Client{ID: "c", Host: "/h"}, r), &l.out)
+		misses := func(topics []record.TopicInfo) { l.missing = topics }
+		l.c.Serve(l.time(), tok, Heartbeat(Client{ID: "c", Host: "/h", Misses: misses}, r), &l.out)
 	case *kmsg.StreamsGroupDescribeRequest:
 		return &kmsg.StreamsGroupDescribeResponse{
 			Groups: []kmsg.StreamsGroupDescribeResponseGroup{Describe(l.c, r.Groups[0])},
@@ -127,11 +130,10 @@ func (l *local) finish() {
 			l.c.Appended(l.time(), a.Ticket, l.refuses, &l.out)
 		}
 	}
-	for group := range l.service.missing {
-		for _, t := range l.service.Take(group) {
-			l.set(t.Name, t.Partitions)
-		}
+	for _, t := range l.missing {
+		l.set(t.Name, t.Partitions)
 	}
+	l.missing = nil
 }
 
 // Members that have left and topologies take no more of the heap than is charged for them.

@@ -14,23 +14,13 @@ import (
 // KindName is how ListGroups spells the type.
 const KindName = "streams"
 
-// Service is the streams groups of a core: what they need of it, and what they ask of it.
+// Service is what the streams groups of a core need of it.
 type Service struct {
-	World   func(group string) World      // but for Now
-	missing map[string][]record.TopicInfo // by group
-}
-
-// Take is the internal topics that a group's last heartbeat found missing, once. A group asks again until they are
-// there.
-func (s *Service) Take(group string) []record.TopicInfo {
-	missing := s.missing[group]
-	delete(s.missing, group)
-	return missing
+	World func(group string) World // but for Now
 }
 
 // Kind is how streams groups are among the groups of a coordinator.
 func (s *Service) Kind() group.Kind {
-	s.missing = make(map[string][]record.TopicInfo)
 	return group.Kind{
 		Name: KindName, Replaces: true,
 		Records: []int16{
@@ -58,9 +48,6 @@ func (m *members) turn(t *group.Turn, do func(t *Turn)) {
 	}
 	for _, v := range own.Timers {
 		t.Timer(v.Name, time.Duration(v.After)*time.Millisecond)
-	}
-	if len(own.Missing) > 0 {
-		m.service.missing[m.name] = own.Missing
 	}
 	if j := own.Assign; j != nil {
 		t.Work(func() any { return j.Run() }, func(t *group.Turn, v any) {
@@ -114,7 +101,11 @@ func Heartbeat(c Client, r *Request) group.Ask {
 		Growth: func(m group.Members, req kmsg.Request) int { return m.(*members).growth(c, req.(*Request)) },
 		Serve: func(m group.Members, t *group.Turn, req kmsg.Request) (resp kmsg.Response) {
 			s := m.(*members)
-			s.turn(t, func(t *Turn) { resp = t.Heartbeat(c, req.(*Request)) })
+			s.turn(t, func(t *Turn) {
+				if resp = t.Heartbeat(c, req.(*Request)); c.Misses != nil {
+					c.Misses(t.Missing)
+				}
+			})
 			return resp
 		},
 		Refuse: func(version int16, code protocol.Code) kmsg.Response {

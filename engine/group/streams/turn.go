@@ -16,6 +16,9 @@ type Client struct {
 	Host string // as Java prints an InetAddress: "/127.0.0.1"
 	// Creates says whether it may have a topic created; nil: any.
 	Creates func(topic string) bool
+	// Misses is told the internal topics that are to be created for it, with every heartbeat until they are there; nil:
+	// nobody is.
+	Misses func(topics []record.TopicInfo)
 }
 
 // Options of one group, in milliseconds; the names in the comments are Kafka's.
