@@ -49,7 +49,6 @@ func (c *Coordinator) issue(t *transaction) {
 			c.markers[m.Number] = m
 			t.markers = append(t.markers, m)
 			c.issued = append(c.issued, m.Marker)
-			c.bytes += markerCost
 		}
 	}
 	if mutant.CompleteEarly {
@@ -147,7 +146,6 @@ func (c *Coordinator) written(m *marker) {
 	t.markers[last] = nil
 	t.markers = t.markers[:last]
 	delete(c.markers, m.Number)
-	c.bytes -= markerCost
 	if last == 0 {
 		c.complete(t)
 	}
@@ -158,7 +156,6 @@ func (c *Coordinator) dropMarkers(t *transaction) {
 	for _, m := range t.markers {
 		delete(c.markers, m.Number)
 	}
-	c.bytes -= markerCost * len(t.markers)
 	t.markers = nil
 	c.alarms.Remove(&t.alarm.slot)
 }

@@ -3,15 +3,13 @@ package txn
 import "millrace/protocol"
 
 // What transactions hold of the heap is charged by estimate and bounded, since whoever reaches the
-// broker can make transactional ids. What is loaded is charged and never refused; nor are markers,
-// without which nothing would end.
+// broker can make transactional ids. What is loaded is charged and never refused.
 
 // What things take beside their names.
 const (
 	transactionCost = 500
 	topicCost       = 80
-	partitionCost   = 4
-	markerCost      = 260
+	partitionCost   = 264 // with its marker, which nothing may refuse at the end
 )
 
 // endRoom is what a record may grow by until its transaction has ended: the next producer id.

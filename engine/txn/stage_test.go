@@ -331,7 +331,7 @@ func (s *stage) check() {
 			s.t.Fatal("ids are lost")
 		}
 		for i, t := range p.list {
-			held += t.bytes + markerCost*len(t.markers)
+			held += t.bytes
 			markers += len(t.markers)
 			if t.index != i || p.ids[t.id] != t || t.home != p {
 				s.t.Fatal("an id is not where it belongs")

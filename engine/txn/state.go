@@ -216,7 +216,7 @@ func join(topics []topic, parts []Partition) []topic {
 			t.parts = append(t.parts, parts[i].Index)
 		}
 		slices.SortFunc(t.parts, cmp.Compare[int32])
-		t.parts = slices.Compact(t.parts)
+		t.parts = slices.Clone(slices.Compact(t.parts)) // the room of repetitions would stay, and not be charged
 		topics[at], parts = t, parts[n:]
 	}
 	return topics

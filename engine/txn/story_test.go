@@ -3,6 +3,7 @@ package txn
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -555,5 +556,12 @@ func TestUnloadWhileExpiring(t *testing.T) {
 	s.decide(protocol.None)
 	if s.c.bytes != 0 {
 		t.Error(s.c.bytes)
+	}
+}
+
+// A transaction is charged for its partitions, not for how often they were named.
+func TestRepeatedPartitionsLeaveNoRoom(t *testing.T) {
+	if got := join(nil, slices.Repeat([]Partition{{Topic: "t"}}, 10_000))[0].parts; len(got) != 1 || cap(got) > 8 {
+		t.Error(len(got), cap(got))
 	}
 }
