@@ -22,9 +22,6 @@ type shareAcks struct {
 	code protocol.Code // why none of them is taken
 }
 
-// shareHolder is the sessions of one connection.
-type shareHolder struct{ sessions []*share.Session }
-
 // shareCaller reads who sends a request.
 func shareCaller(group, member *string) (k share.SessionKey, ok bool) {
 	if group == nil || member == nil || *member == "" || len(*member) > memberIDMax {
@@ -120,20 +117,18 @@ func (c *Core) holdShare(rq *request.Request, s *share.Session) {
 	if cn == nil {
 		return
 	}
-	h, _ := cn.Left.(*shareHolder)
+	h, _ := cn.Left.(*share.Holder)
 	if h == nil {
-		h = &shareHolder{}
+		h = &share.Holder{}
 		cn.Left = h
 	}
-	h.sessions = append(slices.DeleteFunc(h.sessions, (*share.Session).Over), s)
+	h.Hold(s)
 }
 
 // shareLeft ends the sessions of a connection that is over.
-func (c *Core) shareLeft(h *shareHolder) {
-	for _, s := range h.sessions {
-		if !s.Over() {
-			c.endShareSession(s)
-		}
+func (c *Core) shareLeft(h *share.Holder) {
+	for _, s := range h.Sessions() {
+		c.endShareSession(s)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"millrace/engine/admin"
 	"millrace/engine/conn"
+	"millrace/engine/share"
 	"millrace/internal/clock"
 	"millrace/netio"
 	"millrace/protocol"
@@ -156,7 +157,7 @@ func (c *Core) endFetches() {
 			c.reads.ended(c, &t.readPlan)
 		case *shareFetch:
 			t.letGo(c)
-		case *shareHolder:
+		case *share.Holder:
 			c.shareLeft(t)
 		}
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"slices"
 
 	"millrace/engine/share"
@@ -18,6 +19,8 @@ type shareBatches struct {
 // list reads their headers, and finds those that belong to aborted transactions.
 func (s *shareBatches) list(exts []segment.Extent, aborts []segment.Abort) {
 	*s = shareBatches{read: s.read[:0], aborted: s.aborted[:0], sizes: s.sizes[:0]}
+	aborts = slices.Clone(aborts)
+	slices.SortFunc(aborts, byEnd)
 	var header [batch.HeaderSize]byte
 	x, v := segment.ReadExtents(exts), batch.View(header[:])
 	for x.Read(v) {
@@ -30,12 +33,21 @@ func (s *shareBatches) list(exts []segment.Extent, aborts []segment.Abort) {
 			r.First = r.Last
 		}
 		s.read, s.sizes, s.bytes = append(s.read, r), append(s.sizes, size), s.bytes+size
-		if v.IsTransactional() && !v.IsControl() && slices.ContainsFunc(aborts, func(a segment.Abort) bool {
-			return a.PID == v.ProducerID() && a.First <= r.First && r.First < a.Last
-		}) {
+		if v.IsTransactional() && !v.IsControl() && isAborted(aborts, v.ProducerID(), r.First) {
 			s.aborted = append(s.aborted, r)
 		}
 	}
+}
+
+// byEnd orders aborted transactions by producer, and those of one by their markers.
+func byEnd(a, b segment.Abort) int {
+	return cmp.Or(cmp.Compare(a.PID, b.PID), cmp.Compare(a.Last, b.Last))
+}
+
+// isAborted looks for the producer's next marker among aborts, which are in that order.
+func isAborted(aborts []segment.Abort, producer, offset int64) bool {
+	i, _ := slices.BinarySearchFunc(aborts, segment.Abort{PID: producer, Last: offset + 1}, byEnd)
+	return i < len(aborts) && aborts[i].PID == producer && aborts[i].First <= offset
 }
 
 // hold takes references of its own on those of which something was given.

@@ -55,3 +55,18 @@ func TestFillerIsAGap(t *testing.T) {
 		t.Error(s.read)
 	}
 }
+
+func TestIsAborted(t *testing.T) {
+	aborts := []segment.Abort{{PID: 2, First: 1, Last: 4}, {PID: 1, First: 8, Last: 9}, {PID: 1, First: 0, Last: 3}}
+	slices.SortFunc(aborts, byEnd)
+	for producer := range int64(4) {
+		for offset := range int64(11) {
+			want := slices.ContainsFunc(aborts, func(a segment.Abort) bool {
+				return a.PID == producer && a.First <= offset && offset < a.Last
+			})
+			if isAborted(aborts, producer, offset) != want {
+				t.Errorf("offset %d of producer %d", offset, producer)
+			}
+		}
+	}
+}

@@ -41,6 +41,23 @@ type Session struct {
 	reviewAt   clock.Instant
 	epoch      int32
 	over       bool
+	holder     *Holder
+}
+
+// Holder is the sessions of one connection that are not over.
+type Holder struct{ sessions []*Session }
+
+// Hold takes a new one.
+func (h *Holder) Hold(s *Session) { h.sessions, s.holder = append(h.sessions, s), h }
+
+// Sessions is a copy of the list.
+func (h *Holder) Sessions() []*Session { return slices.Clone(h.sessions) }
+
+// end lets go of it: it is counted no more, and its connection may stay.
+func (s *Session) end() {
+	if s.over = true; s.holder != nil {
+		s.holder.sessions = slices.DeleteFunc(s.holder.sessions, (*Session).Over)
+	}
 }
 
 // Fetched is a partition of a session.
@@ -83,7 +100,8 @@ func (s *Sessions) Open(k SessionKey, epoch int32, add, forget []protocol.TopicP
 		s.last++
 		n := &Session{SessionKey: k, ID: s.last*s.Cores + s.Core, epoch: 1}
 		if old != nil {
-			old.over, n.Touched, n.index = true, old.Touched, old.index
+			old.end()
+			n.Touched, n.index = old.Touched, old.index
 			for _, p := range old.partitions {
 				p.wanted = false
 			}
@@ -153,7 +171,7 @@ func (s *Sessions) End(n *Session) bool {
 	if n.over {
 		return false
 	}
-	n.over = true
+	n.end()
 	s.touched -= len(n.Touched)
 	delete(s.all, n.SessionKey)
 	return true

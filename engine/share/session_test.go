@@ -45,3 +45,17 @@ func TestSessions(t *testing.T) {
 		t.Error("the sessions are not what they should be")
 	}
 }
+
+// What is over is counted no more, and its connection may stay for ever.
+func TestHolderHasNoSessionThatIsOver(t *testing.T) {
+	s, h := Sessions{Max: 9}, new(Holder)
+	for _, member := range []string{"a", "b", "c"} {
+		n, _ := s.Open(SessionKey{"g", member}, Initial, nil, nil, false)
+		h.Hold(n)
+	}
+	s.End(h.Sessions()[0])
+	s.Open(SessionKey{"g", "b"}, Initial, nil, nil, false) // on another connection
+	if left := h.Sessions(); len(left) != 1 || left[0].Member != "c" {
+		t.Error(left)
+	}
+}

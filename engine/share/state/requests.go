@@ -197,11 +197,31 @@ func (c *Coordinator) update(e *entry, list []*update) {
 	if len(good) == 0 {
 		return
 	}
-	c.change(e, &all, func(code protocol.Code) {
+	answer := func(code protocol.Code) {
 		for _, u := range good {
 			c.written(u, code)
 		}
-	})
+	}
+	if c.outgrows(e, &all) {
+		const what = "states of share groups are too scattered: acknowledgements that scatter them more are refused"
+		c.seldom.Say(c.now.Mono, what, c.o.Log.Warn, what, "group", e.key.Group, "limit_bytes", 2*c.o.Memory)
+		answer(protocol.CoordinatorNotAvailable)
+		return
+	}
+	c.change(e, &all, answer)
+}
+
+// fewBatches are left to every state.
+const fewBatches = 16
+
+// outgrows says that an update would add to what is far too much already: each record in flight can become a batch.
+func (c *Coordinator) outgrows(e *entry, u *value) bool {
+	if c.bytes <= 2*c.o.Memory {
+		return false
+	}
+	next := e.value
+	next.take(u)
+	return len(next.batches) > max(len(e.batches), fewBatches)
 }
 
 // change writes an update, or after many of them the whole state.

@@ -331,3 +331,21 @@ func TestTopicIsGoneAtLoad(t *testing.T) {
 		t.Errorf("%d records, %d states", len(s.log), s.c.Stats().States)
 	}
 }
+
+// Records that are accepted and released in turn make a batch each, and no start moves past them.
+func TestScatteredStatesHaveABound(t *testing.T) {
+	s := newStage(t)
+	k, code, n := Key{"g", one, 3}, protocol.None, int64(0)
+	s.c.o.Memory = 10_000
+	s.c.Initialize(clock.Now{}, 0, k, 1, 0, &s.out)
+	s.take()
+	for ; code == protocol.None && n < 10_000; n += 2 {
+		tok := s.write(k, 1, 0, 0, share.Batch{Range: share.Range{First: n, Last: n}, State: share.Acknowledged, Count: 1})
+		s.settle()
+		code = s.code(tok)
+	}
+	if code != protocol.CoordinatorNotAvailable || s.c.bytes < 2*s.c.o.Memory {
+		t.Fatalf("%v with %d bytes", code, s.c.bytes)
+	}
+	s.want("the start moves", s.write(k, 1, 0, n), protocol.None)
+}
