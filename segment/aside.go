@@ -1,8 +1,6 @@
 package segment
 
 import (
-	"slices"
-
 	"millrace/internal/vfs"
 )
 
@@ -22,7 +20,7 @@ func (s *Shard) setAside(l *Log, err error) {
 	}
 	l.fault = err
 	s.stats.Aside++
-	s.shared.condition(func(c *condition) { c.aside = append(c.aside, l.dirName()) })
+	s.shared.condition(func(c *condition) { c.countAside(l.dirName(), 1) })
 	s.log.Error("a partition is set aside, all others go on: unless it is fetched anew from another replica, "+
 		"bring its files in order and start again, or see \"Partitions that are set aside\" in docs/OPERATIONS.md",
 		"topic", l.Topic, "partition", l.TP.Partition, "dir", l.dir(), "err", err)
@@ -43,9 +41,17 @@ func (s *Shard) clearFault(l *Log) {
 	}
 	l.fault = nil
 	s.stats.Aside--
-	s.shared.condition(func(c *condition) {
-		c.aside = slices.DeleteFunc(c.aside, func(name string) bool { return name == l.dirName() })
-	})
+	s.shared.condition(func(c *condition) { c.countAside(l.dirName(), -1) })
+}
+
+// countAside counts by names: a topic that was made anew has those of the one that is still being deleted.
+func (c *condition) countAside(name string, by int) {
+	if c.aside == nil {
+		c.aside = map[string]int{}
+	}
+	if c.aside[name] += by; c.aside[name] == 0 {
+		delete(c.aside, name)
+	}
 }
 
 // Damaged says that files of the log are lost, or not what was written, as a start, a truncation or compaction has

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -210,10 +211,11 @@ func (s *Shard) loadTruncated(c *truncation) {
 		return
 	}
 	s.dropTail(l)
+	byBase := func(x manifest.Segment, base int64) int { return cmp.Compare(x.Base, base) }
 	for _, g := range l.segs {
 		g.gone = true
 		s.rd.forget(g)
-		if slices.ContainsFunc(r.Segments, func(x manifest.Segment) bool { return x.Base == g.base }) {
+		if _, stays := slices.BinarySearchFunc(r.Segments, g.base, byBase); stays {
 			if g.fd.pins == 0 {
 				s.files.close(g)
 			}

@@ -3,6 +3,7 @@ package segment
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -62,9 +63,9 @@ func (s *Shard) nextWait() clock.Instant {
 
 // condition is how storage is as a whole, for those who ask from other threads.
 type condition struct {
-	waits map[int]error // by core
-	hangs map[int]error // the same
-	aside []string      // partitions
+	waits map[int]error  // by core
+	hangs map[int]error  // the same
+	aside map[string]int // partitions
 }
 
 func (sh *shared) condition(change func(c *condition)) {
@@ -86,7 +87,7 @@ func (s *Shard) Condition() (aside []string, waits error) {
 				break
 			}
 		}
-		aside = slices.Clone(c.aside)
+		aside = slices.Sorted(maps.Keys(c.aside))
 	})
 	return aside, waits
 }
