@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"time"
+
 	"millrace/internal/clock"
 	"millrace/internal/queue"
 	"millrace/internal/spare"
@@ -125,8 +127,8 @@ func (c *Core) expireAt(due clock.Instant) {
 	}
 }
 
-// expireCommits answers the waits that took too long. It walks all partitions, but not more often
-// than the most impatient client's time runs out.
+// expireCommits answers the waits that took too long. It walks all partitions, so not for each deadline:
+// those of a stalled partition follow each other closely.
 func (c *Core) expireCommits() {
 	if c.now.Mono < c.acks.due {
 		return // it was done sooner, for an earlier one
@@ -149,8 +151,10 @@ func (c *Core) expireCommits() {
 			late.settle(c, 0, protocol.NotLeaderOrFollower)
 		}
 	}
-	c.expireAt(next)
+	c.expireAt(max(next, c.now.Mono.Add(expirePause)))
 }
+
+const expirePause = 50 * time.Millisecond
 
 // advanced follows a log of which more is durable, or that was cut or set aside.
 func (c *Core) advanced(l *segment.Log) {

@@ -36,7 +36,7 @@ func (w *wideFetches) crowded() bool { return max(w.full, w.incremental) > w.mos
 
 // open makes the task of a request, with its session if it is admitted.
 func (b *fetchTable) open(c *Core, version int16, rq *hot.FetchRequest) *fetchTask {
-	width, count := rq.Partitions+rq.NameBytes/nameBytes, &b.wide.full
+	width, count := rq.Partitions+(rq.NameBytes+len(rq.RackID))/nameBytes, &b.wide.full
 	if !session.IsFull(rq.SessionEpoch) {
 		count = &b.wide.incremental
 	} else if width >= wideFrom && *count > b.wide.most {

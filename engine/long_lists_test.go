@@ -278,3 +278,40 @@ func TestOffsetsOfAShareGroupNamedAgainAndAgain(t *testing.T) {
 		t.Error(len(all[0].Topics), all[49].ErrorCode)
 	}
 }
+
+// Each such entry goes through all segments, or all records in flight.
+func TestPartitionNamedTooOften(t *testing.T) {
+	r, _ := newAdminRig(t, 1)
+	id := r.create("t", 1)
+	for _, key := range []protocol.Key{protocol.OffsetForLeaderEpoch, protocol.DeleteRecords, protocol.ShareFetch,
+		protocol.ShareAcknowledge, protocol.DescribeProducers} {
+		for times, served := range map[int]bool{65: true, 66: false} {
+			req, fd := kmsg.RequestForKey(int16(key)), r.connect(0)
+			aboutT(reflect.ValueOf(req).Elem(), id)
+			req.SetVersion(protocol.VersionsOf(key).Max)
+			list := reflect.ValueOf(req).Elem().FieldByName("Topics").Index(0).FieldByName("Partitions")
+			list.Set(reflect.MakeSlice(list.Type(), times, times))
+			r.write(fd, formatter.AppendRequest(nil, req, 1))
+			if r.pass(1); (len(r.ends[fd].got) > 0) != served {
+				t.Errorf("%v, %d times: %d bytes of an answer", key, times, len(r.ends[fd].got))
+			}
+		}
+	}
+}
+
+// A compact string could be as long as its request, and these are kept with connections and tasks.
+func TestLongStringsOfProduceAndFetch(t *testing.T) {
+	r, _ := newAdminRig(t, 1)
+	for length, served := range map[int]bool{32_767: true, 32_768: false} {
+		text := strings.Repeat("x", length)
+		for _, req := range []kmsg.Request{
+			&kmsg.ProduceRequest{Version: 9, Acks: 1, TransactionID: &text}, &kmsg.FetchRequest{Version: 12, Rack: text},
+		} {
+			fd := r.connect(0)
+			r.write(fd, formatter.AppendRequest(nil, req, 1))
+			if r.pass(1); (len(r.ends[fd].got) > 0) != served {
+				t.Errorf("%T with %d bytes: %d bytes of an answer", req, length, len(r.ends[fd].got))
+			}
+		}
+	}
+}

@@ -102,7 +102,7 @@ func (b *produceTable) init(c *Config) {
 }
 
 func (b *produceTable) take(c *Core, rq *hot.ProduceRequest) *produceTask {
-	width := max(rq.Partitions, rq.Topics, rq.NameBytes/nameBytes)
+	width := max(rq.Partitions, rq.Topics, (rq.NameBytes+len(rq.TransactionalID))/nameBytes)
 	t := b.spare.Get(width)
 	if t.subs == nil {
 		t.subs = make([]produceSub, c.cores())

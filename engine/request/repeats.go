@@ -19,6 +19,22 @@ func repeats[T any, K comparable](list []T, key func(T) K) bool {
 	return false
 }
 
+// repeatsPartitions is repeats for the partitions of a list of topics.
+func repeatsPartitions[T, P any, K comparable](topics []T, of func(T) (K, []P), index func(P) int32) bool {
+	type partition struct {
+		topic K
+		index int32
+	}
+	all := make([]partition, 0, repeatsMax) // on the stack
+	for _, t := range topics {
+		topic, partitions := of(t)
+		for _, p := range partitions {
+			all = append(all, partition{topic, index(p)})
+		}
+	}
+	return repeats(all, itself)
+}
+
 func itself[T any](v T) T { return v }
 
 // repetitive says whether a request asks for the same description again and again.
@@ -43,17 +59,36 @@ func repetitive(req kmsg.Request) bool {
 	case *kmsg.DescribeShareGroupOffsetsRequest:
 		return repeats(r.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
 	case *kmsg.DescribeProducersRequest:
-		type partition struct {
-			topic string
-			index int32
-		}
-		var all []partition
-		for _, t := range r.Topics {
-			for _, p := range t.Partitions {
-				all = append(all, partition{t.Topic, p})
-			}
-		}
-		return repeats(all, itself)
+		return repeatsPartitions(r.Topics, func(t kmsg.DescribeProducersRequestTopic) (string, []int32) {
+			return t.Topic, t.Partitions
+		}, itself)
+	case *kmsg.OffsetForLeaderEpochRequest:
+		type asked = kmsg.OffsetForLeaderEpochRequestTopicPartition
+		return repeatsPartitions(r.Topics, func(t kmsg.OffsetForLeaderEpochRequestTopic) (string, []asked) {
+			return t.Topic, t.Partitions
+		}, func(p asked) int32 { return p.Partition })
+	}
+	return changesRepeatedly(req)
+}
+
+// changesRepeatedly is the same for requests of which each entry goes through all that its partition has.
+func changesRepeatedly(req kmsg.Request) bool {
+	switch r := req.(type) {
+	case *kmsg.DeleteRecordsRequest:
+		type asked = kmsg.DeleteRecordsRequestTopicPartition
+		return repeatsPartitions(r.Topics, func(t kmsg.DeleteRecordsRequestTopic) (string, []asked) {
+			return t.Topic, t.Partitions
+		}, func(p asked) int32 { return p.Partition })
+	case *kmsg.ShareFetchRequest:
+		type asked = kmsg.ShareFetchRequestTopicPartition
+		return repeatsPartitions(r.Topics, func(t kmsg.ShareFetchRequestTopic) ([16]byte, []asked) {
+			return t.TopicID, t.Partitions
+		}, func(p asked) int32 { return p.Partition })
+	case *kmsg.ShareAcknowledgeRequest:
+		type asked = kmsg.ShareAcknowledgeRequestTopicPartition
+		return repeatsPartitions(r.Topics, func(t kmsg.ShareAcknowledgeRequestTopic) ([16]byte, []asked) {
+			return t.TopicID, t.Partitions
+		}, func(p asked) int32 { return p.Partition })
 	}
 	return false
 }

@@ -3,6 +3,7 @@ package hot
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 
 	"millrace/protocol"
 )
@@ -112,12 +113,17 @@ func (r *reader) span(n int) []byte {
 	return v
 }
 
-// nullableString returns nil for null, and an empty slice for an empty string.
+// nullableString returns nil for null, and an empty slice for an empty string. A compact one is no longer than others
+// can be, as in Kafka: some are kept.
 func (r *reader) nullableString(flexible bool) []byte {
-	if flexible {
-		return r.nullableSpan(int64(r.uvarint()) - 1)
+	if !flexible {
+		return r.nullableSpan(int64(r.int16()))
 	}
-	return r.nullableSpan(int64(r.int16()))
+	n := int64(r.uvarint()) - 1
+	if n > math.MaxInt16 {
+		r.fail()
+	}
+	return r.nullableSpan(n)
 }
 
 func (r *reader) nullableBytes(flexible bool) []byte {
