@@ -12,6 +12,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"time"
 
@@ -168,6 +169,7 @@ func (i *importer) agree() error {
 	for n := range i.src.Topics {
 		commands = append(commands, raftmeta.CreateTopics{Topics: []raftmeta.NewTopic{i.topic(&i.src.Topics[n])}})
 	}
+	commands = append(commands, i.configs()...)
 	// New batches must have a later leader epoch than the old ones, and new producers
 	// other ids.
 	for range i.copy.Epoch + 1 {
@@ -202,8 +204,9 @@ func (i *importer) topic(t *kafkadir.Topic) raftmeta.NewTopic {
 	for range t.Partitions {
 		out.Replicas = append(out.Replicas, []protocol.NodeID{i.node})
 	}
-	for _, name := range slices.Sorted(maps.Keys(t.Configs)) {
-		value := t.Configs[name]
+	configs := i.src.Configs[kafkadir.Resource{Type: kafkadir.TopicResource, Name: t.Name}]
+	for _, name := range slices.Sorted(maps.Keys(configs)) {
+		value := configs[name]
 		list, item := configdef.NewResolver(0, nil).PlanTopic([]configdef.Wanted{{Name: name, Value: &value}})
 		if item.Code != protocol.None || len(list) == 0 {
 			i.notes = append(i.notes, fmt.Sprintf("topic %s: %s=%s is not taken over: %s", t.Name, name,
@@ -215,6 +218,41 @@ func (i *importer) topic(t *kafkadir.Topic) raftmeta.NewTopic {
 	return out
 }
 
+// configs are those of all that is no topic. Topics inherit their retention from the broker's.
+func (i *importer) configs() (commands []raftmeta.Command) {
+	img, _ := raftmeta.Suppose(raftmeta.Empty(), raftmeta.RegisterBroker{ID: i.node})
+	resolver := configdef.NewResolver(i.node, nil)
+	for _, from := range slices.SortedFunc(maps.Keys(i.src.Configs), func(a, b kafkadir.Resource) int {
+		return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name))
+	}) {
+		to, configs := raftmeta.Resource{Type: raftmeta.ResourceType(from.Type), Name: from.Name}, i.src.Configs[from]
+		switch own := to.Type == raftmeta.ResourceBroker && from.Name != ""; {
+		case to.Type == raftmeta.ResourceTopic, own && from.Name != i.src.Node:
+			continue
+		case own:
+			to.Name = fmt.Sprint(i.node)
+		}
+		for _, name := range slices.Sorted(maps.Keys(configs)) {
+			value := configs[name]
+			if name == raftmeta.MinInSync && value == "1" {
+				continue // Kafka stores it unasked, and here it would override the file
+			}
+			set := configdef.Alter{Wanted: configdef.Wanted{Name: name, Value: &value}}
+			edits, item := resolver.PlanAlter(img, to, []configdef.Alter{set})
+			if ofHost.MatchString(name) || !configdef.MayShow(to.Type, name) || item.Code != protocol.None {
+				i.notes = append(i.notes, fmt.Sprintf("%s of %s is not taken over", // its value may be a secret
+					name, cmp.Or(from.Name, "all brokers")))
+				continue
+			}
+			commands = append(commands, raftmeta.SetConfigs{Resources: []raftmeta.ResourceEdits{edits}})
+		}
+	}
+	return commands
+}
+
+// ofHost are configs that name Kafka's listeners, certificates or logins.
+var ofHost = regexp.MustCompile(`listener|ssl\.|sasl\.`)
+
 func (i *importer) report() {
 	partitions := 0
 	for _, t := range i.src.Topics {
@@ -225,6 +263,8 @@ func (i *importer) report() {
 	for _, n := range slices.Concat(i.src.Notes, i.notes) {
 		fmt.Fprintln(i.out, "note:", n)
 	}
+	fmt.Fprintln(i.out, "note: server.properties is not in the directory. Start with its settings (--config): "+
+		"else topics without a retention of their own lose what is older than 7 days")
 	for _, c := range i.copy.Cut {
 		fmt.Fprintln(i.out, "note: left behind:", c)
 	}

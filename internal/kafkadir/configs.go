@@ -28,11 +28,13 @@ const (
 	removeTopicRecord = 9
 	producerIDsRecord = 15
 
-	frameVersion  = 1
-	topicResource = 2
+	frameVersion = 1
 )
 
-// readMetadata takes topics' configs and the next producer id from the newest snapshot of the metadata log, and from
+// leftOut are kinds of records that are not taken over, and are missed.
+var leftOut = map[uint64]string{11: "SCRAM users", 14: "quotas", 18: "ACLs"}
+
+// readMetadata takes configs and the next producer id from the newest snapshot of the metadata log, and from
 // what follows it.
 func (s *Source) readMetadata() error {
 	dir := filepath.Join(s.Dir, metadata+"-0")
@@ -68,10 +70,9 @@ func (s *Source) readMetadata() error {
 		}
 	}
 	s.NextPID = m.nextPID
-	for i := range s.Topics {
-		for k, v := range m.configs[s.Topics[i].Name] {
-			s.Topics[i].Configs[k] = v
-		}
+	s.Configs = m.configs
+	for _, what := range slices.Sorted(maps.Keys(m.leftOut)) {
+		s.Notes = append(s.Notes, "Kafka has had "+what+": they are not taken over")
 	}
 	return s.compare(m.counts)
 }
@@ -99,12 +100,16 @@ type metadataLog struct {
 	from    int64             // offset behind the snapshot
 	names   map[string]string // by topic id
 	counts  map[string]int    // of partitions, by the topic's name
-	configs map[string]map[string]string
+	configs map[Resource]map[string]string
+	leftOut map[string]bool
 	nextPID int64
 }
 
 func newMetadataLog() *metadataLog {
-	return &metadataLog{names: map[string]string{}, counts: map[string]int{}, configs: map[string]map[string]string{}}
+	return &metadataLog{
+		names: map[string]string{}, counts: map[string]int{}, leftOut: map[string]bool{},
+		configs: map[Resource]map[string]string{},
+	}
 }
 
 func (m *metadataLog) read(name string, from int64) error {
@@ -193,7 +198,7 @@ func (m *metadataLog) apply(value []byte) error {
 		m.names[id] = name
 	case removeTopicRecord:
 		id := string(f.take(16))
-		delete(m.configs, m.names[id])
+		delete(m.configs, Resource{TopicResource, m.names[id]})
 		delete(m.counts, m.names[id])
 		delete(m.names, id)
 	case partitionRecord:
@@ -203,12 +208,13 @@ func (m *metadataLog) apply(value []byte) error {
 		}
 	case configRecord:
 		kind := f.take(1)
-		resource, _ := f.text()
+		of, _ := f.text()
 		name, _ := f.text()
 		value, set := f.text()
-		if !f.ok || len(kind) != 1 || kind[0] != topicResource {
+		if !f.ok || len(kind) != 1 {
 			break
 		}
+		resource := Resource{int8(kind[0]), of}
 		if m.configs[resource] == nil {
 			m.configs[resource] = map[string]string{}
 		}
@@ -221,6 +227,10 @@ func (m *metadataLog) apply(value []byte) error {
 		f.take(4 + 8) // broker and its epoch
 		if next := f.take(8); f.ok {
 			m.nextPID = int64(binary.BigEndian.Uint64(next))
+		}
+	default:
+		if what := leftOut[kind]; what != "" {
+			m.leftOut[what] = true
 		}
 	}
 	if !f.ok {

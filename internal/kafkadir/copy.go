@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
@@ -33,7 +32,7 @@ type Copy struct {
 	Files   vfs.FS
 
 	Logs     []segment.LogInfo
-	Epoch    int32 // the greatest leader epoch of any batch
+	Epoch    int32 // the greatest leader epoch of any batch, or that a partition had
 	NextPID  int64 // behind the greatest producer id
 	Bytes    int64
 	Batches  int64
@@ -59,6 +58,9 @@ func (c *Copy) partition(t *Topic, n int32) error {
 	p := &t.Partitions[n]
 	names, err := segmentsOf(p.Dir)
 	if err != nil {
+		return err
+	}
+	if err := c.noteEpochs(p.Dir); err != nil {
 		return err
 	}
 	l := segment.LogInfo{Record: manifest.Record{
@@ -94,6 +96,23 @@ func (c *Copy) partition(t *Topic, n int32) error {
 	return c.Files.SyncDir(to)
 }
 
+// noteEpochs reads those of a partition that may have no batch: clients and states of share groups know them.
+func (c *Copy) noteEpochs(dir string) error {
+	name := filepath.Join(dir, "leader-epoch-checkpoint")
+	starts, err := offsets(name)
+	if err != nil && c.Recover { // Kafka does not sync it at once
+		return nil
+	}
+	for text := range starts {
+		epoch, err := strconv.ParseInt(text, 10, 32)
+		if err != nil {
+			return fmt.Errorf("kafkadir: %s: %w", name, err)
+		}
+		c.Epoch = max(c.Epoch, int32(epoch))
+	}
+	return err
+}
+
 // segmentsOf are the base offsets of a directory's segments, in order.
 func segmentsOf(dir string) ([]int64, error) {
 	entries, err := os.ReadDir(dir)
@@ -126,6 +145,8 @@ type building struct {
 	l    *segment.LogInfo
 	side beside.Files
 	next int64
+	// firstMax is the greatest time in its first batch.
+	firstMax int64
 }
 
 // segment verifies one, copies it, and makes its side files but for the sums.
@@ -166,9 +187,8 @@ func (c *Copy) segment(l *segment.LogInfo, from, to string, base int64, last boo
 		}
 		c.Cut = append(c.Cut, err.Error())
 	}
-	maxTime, _ := b.side.MaxTime()
 	g = manifest.Segment{
-		Base: base, End: b.next, Size: valid, Created: info.ModTime().UnixMilli(), FirstMax: maxTime,
+		Base: base, End: b.next, Size: valid, Created: info.ModTime().UnixMilli(), FirstMax: b.firstMax,
 		Gaps: true, OnDisk: true,
 	}
 	l.End = b.next
@@ -176,12 +196,14 @@ func (c *Copy) segment(l *segment.LogInfo, from, to string, base int64, last boo
 		return g, nil
 	}
 	c.Bytes += valid
-	return g, c.files(b, &g, f, to, from)
+	return g, c.files(b, &g, f, to)
 }
 
 func (b *building) batch(v batch.View, pos int64) {
 	b.side.Append(v, pos, b.c.interval)
-	b.next = v.NextOffset()
+	if b.next = v.NextOffset(); pos == 0 {
+		b.firstMax = v.MaxTimestamp()
+	}
 	b.c.Batches++
 	b.c.Epoch = max(b.c.Epoch, v.LeaderEpoch())
 	b.c.NextPID = max(b.c.NextPID, v.ProducerID()+1)
@@ -190,12 +212,23 @@ func (b *building) batch(v batch.View, pos int64) {
 	}
 	switch {
 	case v.IsControl():
-		if m, _, ends := producer.MarkerOf(v); ends {
-			b.l.Producers.EndTxn(m, b.c.Now)
-			b.c.Epoch = max(b.c.Epoch, m.Coordinator) // a leader epoch of __transaction_state
-		}
-	case v.ProducerID() >= 0 && v.BaseSequence() >= 0:
+		b.marker(v)
+	case v.ProducerID() >= 0 && (v.BaseSequence() >= 0 || v.IsTransactional()): // offsets in one have no sequence
 		b.l.Producers.Note(producer.Of(v), b.c.Now)
+	}
+}
+
+// marker ends a transaction. Kafka's .txnindex is not asked: after a crash it may lack what the log has.
+func (b *building) marker(v batch.View) {
+	m, aborts, ok := producer.MarkerOf(v)
+	if !ok {
+		return
+	}
+	b.c.Epoch = max(b.c.Epoch, m.Coordinator) // a leader epoch of __transaction_state
+	first := b.l.Producers.EndTxn(m, b.c.Now)
+	stable := b.l.Producers.LastStable(v.NextOffset()) // which also forgets it
+	if aborts && first >= 0 {
+		b.side.Abort(index.Abort{PID: m.PID, First: first, Last: m.Offset, Stable: min(stable, v.NextOffset())})
 	}
 }
 
@@ -217,43 +250,19 @@ func oldFormat(f io.ReaderAt, pos int64) string {
 	return ""
 }
 
-// files copies a segment's log and aborted transactions, and makes its indexes.
-func (c *Copy) files(b *building, g *manifest.Segment, f *os.File, to, from string) error {
+// files copies a segment's log, and writes its indexes.
+func (c *Copy) files(b *building, g *manifest.Segment, f *os.File, to string) error {
 	base := g.Base
 	if err := copyFile(partdir.File(to, base, partdir.Log), f, g.Size); err != nil {
 		return err
 	}
 	id := checksum.ID{Topic: b.l.TP.Topic, Partition: b.l.TP.Partition, Base: base}
-	aborted, err := c.aborted(from, g)
-	if err != nil {
-		return err
-	}
-	for i := range aborted.Entries() {
-		b.side.Abort(aborted.At(i))
-	}
 	for _, e := range b.side.Whole(id, g) {
 		if err := c.Files.WriteFile(partdir.File(to, base, e.Ending), e.Data); err != nil {
 			return fmt.Errorf("kafkadir: %w", err)
 		}
 	}
 	return nil
-}
-
-// aborted reads a segment's aborted transactions. Kafka leaves those of a cut log behind its end.
-func (c *Copy) aborted(from string, g *manifest.Segment) (x index.Aborts, err error) {
-	name := partdir.File(from, g.Base, partdir.Aborts)
-	b, err := os.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return x, nil
-	}
-	if err != nil {
-		return x, fmt.Errorf("kafkadir: %w", err)
-	}
-	if x, err = index.ParseAborts(g.Base, b, math.MaxInt64); err != nil {
-		return x, fmt.Errorf("kafkadir: %s: %w", name, err)
-	}
-	x.TruncateTo(g.End)
-	return x, nil
 }
 
 // copyFile copies size bytes, durably. The kernel shares the blocks where the file system

@@ -8,7 +8,7 @@ import (
 
 // recordOf makes a config record as Kafka's metadata log has it.
 func recordOf(resource, name, value string) []byte {
-	b := []byte{frameVersion, configRecord, 0, topicResource}
+	b := []byte{frameVersion, configRecord, 0, TopicResource}
 	for _, s := range []string{resource, name, value} {
 		b = append(append(b, byte(len(s)+1)), s...)
 	}
@@ -27,6 +27,7 @@ func FuzzMetadata(f *testing.F) {
 
 func TestMetadata(t *testing.T) {
 	m := newMetadataLog()
+	of := func(topic string) map[string]string { return m.configs[Resource{TopicResource, topic}] }
 	id := make([]byte, 16)
 	id[3] = 7
 	for _, b := range [][]byte{
@@ -38,13 +39,13 @@ func TestMetadata(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if m.configs["t"]["retention.ms"] != "2" || m.configs["u"]["a"] != "b" {
+	if of("t")["retention.ms"] != "2" || of("u")["a"] != "b" {
 		t.Fatal(m.configs)
 	}
 	if err := m.apply(append(append([]byte{frameVersion, removeTopicRecord, 0}, id...), 0)); err != nil {
 		t.Fatal(err)
 	}
-	if len(m.configs["t"]) != 0 {
+	if len(of("t")) != 0 {
 		t.Fatal("a topic that was removed has configs")
 	}
 	for n := range recordOf("t", "a", "b") {

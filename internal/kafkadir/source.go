@@ -21,16 +21,26 @@ import (
 type Source struct {
 	Dir     string
 	Cluster string
+	Node    string // its node.id
 	Topics  []Topic
-	NextPID int64    // that no producer has yet; 0: the source does not say
-	Notes   []string // what an operator should know
+	Configs map[Resource]map[string]string // that were set while it ran
+	NextPID int64                          // that no producer has yet; 0: the source does not say
+	Notes   []string                       // what an operator should know
 }
+
+// Resource is what has configs. Its type is as on the wire.
+type Resource struct {
+	Type int8
+	Name string
+}
+
+// TopicResource is the type of topics.
+const TopicResource = 2
 
 // Topic is one topic of it.
 type Topic struct {
 	Name       string
 	ID         protocol.TopicID
-	Configs    map[string]string
 	Partitions []Partition // by number
 }
 
@@ -52,7 +62,7 @@ func Open(dir string, recover bool) (*Source, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kafkadir: %s is no log directory of Apache Kafka: %w", dir, err)
 	}
-	s.Cluster = props["cluster.id"]
+	s.Cluster, s.Node = props["cluster.id"], props["node.id"]
 	if _, err := os.Stat(filepath.Join(dir, cleanMark)); err != nil && !recover {
 		return nil, fmt.Errorf("kafkadir: %s was not stopped cleanly (it has no %s): start and stop Kafka on it, "+
 			"or take what is whole with --recover", dir, cleanMark)
@@ -74,7 +84,7 @@ func Open(dir string, recover bool) (*Source, error) {
 		}
 		t := byName[name]
 		if t == nil {
-			t = &Topic{Name: name, Configs: map[string]string{}}
+			t = &Topic{Name: name}
 			byName[name] = t
 		}
 		if err := t.add(filepath.Join(dir, e.Name()), partition, starts); err != nil {
@@ -169,7 +179,7 @@ func properties(name string) (map[string]string, error) {
 }
 
 // offsets reads one of Kafka's checkpoint files: version, number of lines, then
-// "topic partition offset" in each. One that is missing is empty.
+// "topic partition offset" or "epoch offset" in each. One that is missing is empty.
 func offsets(name string) (map[string]int64, error) {
 	b, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -15,9 +15,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"millrace/bench/kafka"
+	"millrace/bench/process"
 	"millrace/test/checker"
 	"millrace/test/traffic"
 )
@@ -140,6 +142,44 @@ func fill(t *testing.T, addr string) {
 	c.commit("two", 20)
 	c.commit("one", 100)
 	c.deleteRecords("plain", 1, 777)
+	abortCommit(t, addr)
+	p := &Process{Broker: &process.Broker{Addr: addr}}
+	p.prints(t, "config set broker default log.retention.ms=-1", 0, "")
+	p.prints(t, "config set broker 1 log.segment.bytes=5000000", 0, "")
+	p.prints(t, "quota set --default user producer_byte_rate=1000000000", 0, "")
+}
+
+// abortCommit leaves an aborted transaction in __consumer_offsets, whose batches have no sequence.
+func abortCommit(t *testing.T, addr string) {
+	cl, ctx := newCluster(t, addr, kgo.TransactionalID("offsets")).cl, within(t, time.Minute)
+	id, epoch, err := cl.ProducerID(ctx)
+	must(t, err)
+	for _, req := range []kmsg.Request{
+		&kmsg.AddOffsetsToTxnRequest{TransactionalID: "offsets", ProducerID: id, ProducerEpoch: epoch, Group: "one"},
+		&kmsg.TxnOffsetCommitRequest{TransactionalID: "offsets", ProducerID: id, ProducerEpoch: epoch, Group: "one", Generation: -1,
+			Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "plain", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 5}}}}},
+		&kmsg.EndTxnRequest{TransactionalID: "offsets", ProducerID: id, ProducerEpoch: epoch},
+	} {
+		_, err := cl.Request(ctx, req)
+		must(t, err)
+	}
+}
+
+// takeAborts are the .txnindex files of a directory's partitions, which are removed if that is wanted.
+func takeAborts(t *testing.T, dir string, remove bool) map[string]string {
+	names, err := filepath.Glob(filepath.Join(dir, "*", "*.txnindex"))
+	must(t, err)
+	all := map[string]string{}
+	for _, name := range names {
+		b, err := os.ReadFile(name)
+		if must(t, err); len(b) > 0 {
+			all[strings.TrimPrefix(name, dir)] = fmt.Sprintf("%x", b)
+		}
+		if remove {
+			must(t, os.Remove(name))
+		}
+	}
+	return all
 }
 
 func (c *cluster) deleteRecords(topic string, partition int32, to int64) {
@@ -199,12 +239,17 @@ func TestImport(t *testing.T) {
 		t.Fatalf("Kafka has %d records, %v, %v", len(want.Lines), want.Bounds, want.Groups)
 	}
 	refusals(t, source)
+	aborts := takeAborts(t, source, true) // as after a power loss
+	must(t, os.WriteFile(filepath.Join(source, "empty-0", "leader-epoch-checkpoint"), []byte("0\n1\n40 0\n"), 0o600))
 	before, dir := tree(t, source), filepath.Join(t.TempDir(), "data")
 	out, code := imported(t, source, "--data", dir)
-	if code != 0 {
+	if code != 0 || !strings.Contains(out, "had quotas") {
 		t.Fatalf("exit code %d: %s", code, out)
 	}
 	t.Log(out)
+	if made := takeAborts(t, filepath.Join(dir, "log"), false); len(aborts) != 2 || !maps.Equal(made, aborts) {
+		t.Errorf("aborted transactions are %v, in Kafka %v", made, aborts)
+	}
 	if after := tree(t, source); after != before {
 		t.Fatal("the source is not what it was")
 	}
@@ -227,6 +272,10 @@ func takenOver(t *testing.T, dir string, topics map[string]int32, want served) {
 		if want := emptyConfigs[x.Key]; want != "" && *x.Value != want {
 			t.Errorf("%s is %s", x.Key, *x.Value)
 		}
+	}
+	p.prints(t, "topic describe txn -c", 0, `retention.ms +-1 .*segment.bytes +5000000`)
+	if m, err := kadm.NewClient(c.cl).Metadata(t.Context(), "empty"); err != nil || m.Topics["empty"].Partitions[0].LeaderEpoch <= 40 {
+		t.Errorf("the leader epoch goes back: %+v, %v", m.Topics, err)
 	}
 	c.produce("plain", 0, 10, 100)
 	c.commit("one", 200)
