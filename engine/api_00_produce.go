@@ -31,7 +31,7 @@ func (c *Core) produce(f *conn.Frame) {
 	t := c.produces.take(c, rq)
 	t.parts = slices.Grow(t.parts, rq.Partitions) // at once: doubling leaves four times as much garbage
 	t.to, t.version, t.correlation, t.size = f.To, f.Version, f.Correlation, len(f.Body)
-	t.acks, t.timeout, t.host, t.pipelined = rq.Acks, rq.TimeoutMillis, f.Session.Host, f.Pipelined
+	t.acks, t.timeout, t.from, t.pipelined = rq.Acks, rq.TimeoutMillis, f.Session, f.Pipelined
 	t.txn, t.aligned = append(t.txn, rq.TransactionalID...), f.Aligned
 	if t.trace = nil; c.sampler != nil {
 		t.trace = c.trace(f)
@@ -87,7 +87,8 @@ func (c *Core) planTopic(t *produceTask, rq *hot.ProduceRequest, view *authz.Vie
 			p.code = protocol.UnknownTopicOrPartition
 		case top.meta.Internal && !internal:
 			p.code = protocol.InvalidTopicException
-		case top.parts[p.tp.Partition].elsewhere, len(c.firsts) > 0 && c.firsts.overtakes(c.now.Mono, rq, false):
+		case top.parts[p.tp.Partition].elsewhere,
+			len(c.firsts) > 0 && c.firsts.overtakes(c.now.Mono, t.from.Principal, rq, false):
 			p.tp.Topic, p.code = top.meta.ID, protocol.NotLeaderOrFollower
 		default:
 			p.tp.Topic = top.meta.ID
@@ -97,8 +98,8 @@ func (c *Core) planTopic(t *produceTask, rq *hot.ProduceRequest, view *authz.Vie
 			t.waits = t.waits || pl.migrating
 			remote = remote || pl.core != c.id
 		}
-		if p.code != protocol.None && c.firsts != nil && !denied { // a stranger must not hold up a producer
-			c.firsts.overtakes(c.now.Mono, rq, true)
+		if p.code != protocol.None && c.firsts != nil && !denied {
+			c.firsts.overtakes(c.now.Mono, t.from.Principal, rq, true)
 		}
 	}
 	return remote

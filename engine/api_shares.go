@@ -69,9 +69,14 @@ func (c *Core) shareFetch(rq *request.Request, req *kmsg.ShareFetchRequest) {
 	}
 	c.shares.sessions.Elsewhere = int(c.seen.shareSessions) - c.shares.counted
 	session, code := c.shares.sessions.Open(k, req.ShareSessionEpoch, add, forget, len(acks) > 0)
-	if code == protocol.None && c.shares.sessions.TooLarge(session) {
-		c.endShareSession(session)
-		code = protocol.ShareSessionLimitReached
+	for code == protocol.None {
+		excess := c.shares.sessions.Excess(session)
+		if excess == nil {
+			break
+		}
+		if c.endShareSession(excess); excess == session {
+			code = protocol.ShareSessionLimitReached
+		}
 	}
 	if t.session = session; code != protocol.None {
 		t.refuse(c, code)

@@ -62,7 +62,7 @@ func (c *Core) guardOffsets(req *kmsg.TxnOffsetCommitRequest, then func(c *Core,
 		TransactionalID: req.TransactionalID, Producer: req.ProducerID, Epoch: req.ProducerEpoch,
 		Partitions: []txn.Partition{where}, Verify: verify,
 	}, func(c *Core, codes []protocol.Code) {
-		if codes[0] == protocol.InvalidProducerIdMapping {
+		if codes[0] != protocol.None { // it keeps no order of sequences here, and all groups share the places
 			producers.Unguard(b.PID, t.Guard)
 		}
 		if part.epoch != epoch {

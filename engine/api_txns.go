@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -9,6 +10,7 @@ import (
 	"millrace/engine/request"
 	"millrace/engine/txn"
 	"millrace/protocol"
+	"millrace/raftmeta/acl"
 )
 
 // initProducerID gives a producer its id. One with a transactional id gets it from its coordinator.
@@ -100,6 +102,11 @@ func (c *Core) listTransactions(rq *request.Request, req *kmsg.ListTransactionsR
 				resp.ErrorCode, resp.TransactionStates = int16(codes[i]), nil
 				break
 			}
+		}
+		if req.TransactionalIDPattern != nil { // hidden ones must not show in the bound
+			resp.TransactionStates = slices.DeleteFunc(resp.TransactionStates, func(l txn.Listed) bool {
+				return !rq.Rights.Allow(acl.Describe, acl.TransactionalID, l.TransactionalID)
+			})
 		}
 		switch steps := filter.Steps(resp.TransactionStates); {
 		case steps == 0:

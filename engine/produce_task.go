@@ -18,7 +18,7 @@ import (
 // each core that owns some of the partitions has a sub-request.
 type produceTask struct {
 	to          conn.Ref
-	host        string // of the client
+	from        *conn.Session
 	version     int16
 	acks        int16
 	timeout     int32 // ms

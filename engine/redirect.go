@@ -99,6 +99,7 @@ func (c *Core) sendBack(p *partition, r *partitionRead) protocol.NodeID {
 type firsts map[first]clock.Instant
 
 type first struct {
+	principal string // a stranger must not hold up a producer
 	producer  int64
 	topic     uint32 // a sum of its name or id
 	partition int32
@@ -110,12 +111,12 @@ const (
 )
 
 // overtakes notes a first batch that is refused, and says whether another one has come in its place.
-func (f firsts) overtakes(now clock.Instant, rq *hot.ProduceRequest, refused bool) bool {
+func (f firsts) overtakes(now clock.Instant, principal string, rq *hot.ProduceRequest, refused bool) bool {
 	v := batch.View(rq.Partition.Records)
 	if len(v) < batch.HeaderSize || v.ProducerID() < 0 {
 		return false
 	}
-	k := first{v.ProducerID(), bulk.CRC(bulk.CRC(0, rq.Topic.Name), rq.Topic.ID[:]), rq.Partition.Index}
+	k := first{principal, v.ProducerID(), bulk.CRC(bulk.CRC(0, rq.Topic.Name), rq.Topic.ID[:]), rq.Partition.Index}
 	switch {
 	case v.BaseSequence() != 0:
 		return !refused && now < f[k]

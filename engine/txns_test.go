@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"encoding/binary"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,6 +12,7 @@ import (
 	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/protocol/batch"
+	"millrace/protocol/hot"
 	"millrace/segment/producer"
 )
 
@@ -371,5 +374,35 @@ func TestInternalTopicsAreNotAdded(t *testing.T) {
 	if protocol.Code(got[0].Partitions[0].ErrorCode) != protocol.TopicAuthorizationFailed ||
 		protocol.Code(got[1].Partitions[0].ErrorCode) != protocol.OperationNotAttempted {
 		t.Errorf("%+v", got)
+	}
+}
+
+// All groups of a partition share the places for guards, and a refusal that is not about the producer id took one.
+func TestRefusedOffsetCommitsKeepNobodyOut(t *testing.T) {
+	r := newRig(t, 1)
+	r.create("t", 1)
+	c, stranger := newTxnClient(r, r.connect(0), "id", true), newTxnClient(r, r.connect(0), "stranger", true)
+	stranger.id = ""
+	for range producer.MaxProducers {
+		if stranger.pid++; stranger.commit("g", 1) == protocol.None {
+			t.Fatal("it is taken")
+		}
+	}
+	if code := c.commit("g", 1); code != protocol.None {
+		t.Error(code)
+	}
+}
+
+func TestRefusedFirstBatchHoldsUpItsSenderAlone(t *testing.T) {
+	f, rq := firsts{}, &hot.ProduceRequest{}
+	rq.Partition.Records = slices.Clone(records(1, "v"))
+	head := func(sequence uint32) {
+		binary.BigEndian.PutUint64(rq.Partition.Records[43:], 7) // the producer id
+		binary.BigEndian.PutUint32(rq.Partition.Records[53:], sequence)
+	}
+	head(0)
+	f.overtakes(0, "User:a", rq, true)
+	if head(1); !f.overtakes(1, "User:a", rq, false) || f.overtakes(1, "User:b", rq, false) {
+		t.Error(f)
 	}
 }

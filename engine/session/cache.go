@@ -1,7 +1,9 @@
 package session
 
 import (
+	"encoding/binary"
 	"math"
+	"math/rand/v2"
 	"time"
 
 	"millrace/internal/clock"
@@ -61,7 +63,7 @@ type Cache struct {
 	newest     *session
 	partitions int
 	evictions  uint64
-	random     uint64
+	random     *rand.ChaCha8        // no id tells of another
 	spare      spare.Sized[session] // transient ones
 	names      map[string]string
 	topics     uint32          // that readDistinct has met
@@ -73,7 +75,9 @@ type Cache struct {
 func New(o Options) *Cache {
 	invariant.Checkf(o.Cores > 0 && o.Core >= 0 && o.Core < o.Cores, "session: core %d of %d",
 		o.Core, o.Cores)
-	return &Cache{o: o, sessions: make(map[int32]*session), random: o.Seed,
+	var seed [32]byte
+	binary.LittleEndian.PutUint64(seed[:], o.Seed)
+	return &Cache{o: o, sessions: make(map[int32]*session), random: rand.NewChaCha8(seed),
 		names: make(map[string]string), spare: spare.Sized[session]{Most: max(o.MaxPartitions, spare.Largest)}}
 }
 
@@ -245,20 +249,11 @@ func nextEpoch(epoch int32) int32 {
 func (c *Cache) newID() int32 {
 	span := uint64(math.MaxInt32 / c.o.Cores)
 	for {
-		id := int32(c.next()%span)*int32(c.o.Cores) + int32(c.o.Core)
+		id := int32(c.random.Uint64()%span)*int32(c.o.Cores) + int32(c.o.Core)
 		if id > 0 && c.sessions[id] == nil {
 			return id
 		}
 	}
-}
-
-// next is splitmix64.
-func (c *Cache) next() uint64 {
-	c.random += 0x9e3779b97f4a7c15
-	z := c.random
-	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
-	z = (z ^ z>>27) * 0x94d049bb133111eb
-	return z ^ z>>31
 }
 
 // touch makes s the latest used, and settles who may evict it.

@@ -1,6 +1,8 @@
 package share
 
 import (
+	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -74,9 +76,18 @@ const (
 	reviewEach = time.Second
 )
 
-// TooLarge says that a session has got more partitions than there is room for. It is to be ended.
-func (s *Sessions) TooLarge(n *Session) bool {
-	return len(n.Touched) > mostPartitions || s.touched > mostTogether
+// Excess is a session that is to be ended since n has got more partitions, nil: none. Where all have too many it is
+// the largest: who invents partitions must not end those of others.
+func (s *Sessions) Excess(n *Session) *Session {
+	switch {
+	case !n.over && len(n.Touched) > mostPartitions:
+		return n
+	case s.touched <= mostTogether:
+		return nil
+	}
+	return slices.MaxFunc(slices.Collect(maps.Values(s.all)), func(a, b *Session) int {
+		return cmp.Or(cmp.Compare(len(a.Touched), len(b.Touched)), cmp.Compare(a.ID, b.ID))
+	})
 }
 
 // Len is how many sessions there are.

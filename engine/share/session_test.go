@@ -1,6 +1,7 @@
 package share
 
 import (
+	"fmt"
 	"math"
 	"testing"
 
@@ -57,5 +58,21 @@ func TestHolderHasNoSessionThatIsOver(t *testing.T) {
 	s.Open(SessionKey{"g", "b"}, Initial, nil, nil, false) // on another connection
 	if left := h.Sessions(); len(left) != 1 || left[0].Member != "c" {
 		t.Error(left)
+	}
+}
+
+func TestTheLargestSessionGivesWay(t *testing.T) {
+	s, wide := Sessions{Max: 99, Cores: 1}, make([]protocol.TopicPartition, mostPartitions)
+	for i := range wide {
+		wide[i].Partition = int32(i)
+	}
+	for i := range mostTogether / mostPartitions {
+		if n, _ := s.Open(SessionKey{"wide", fmt.Sprint(i)}, Initial, wide, nil, false); s.Excess(n) != nil {
+			t.Fatal("there is no room for", i)
+		}
+	}
+	small, _ := s.Open(SessionKey{"g", "m"}, Initial, wide[:1], nil, false)
+	if n := s.Excess(small); n == nil || n.Group != "wide" || !s.End(n) || s.Excess(small) != nil {
+		t.Errorf("it is %v", n.SessionKey)
 	}
 }

@@ -97,7 +97,7 @@ func (s *State) expireGuards(now, afterMillis int64) {
 	}
 }
 
-// Unguard gives a guard back whose producer the coordinator does not know. Nothing else would until it expires, and
+// Unguard gives a guard back that the coordinator has refused for good. Nothing else would until it expires, and
 // such ids would take the places of all others. After other refusals it stays, for the order of what is sent again.
 func (s *State) Unguard(pid int64, token Guard) {
 	switch g := s.guards[pid]; {
