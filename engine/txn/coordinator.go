@@ -31,6 +31,7 @@ type Coordinator struct {
 	ids        producerIDs
 	bytes      int // held by transactions and by batches on their way, by estimate
 	allowance  coord.Allowance
+	owed       int           // markers that all transactions will take
 	seldom     logbuf.Seldom // of the log
 	ended      [endCount]uint64
 	skipped    uint64
@@ -69,6 +70,7 @@ type transaction struct {
 	tries    int           // of them, in vain
 	waiting  []*waiter     // for what is on its way
 	bytes    int           // held, by estimate
+	owed     int           // markers, also of the record on its way
 }
 
 // busy says that the id is between two states: all requests have to come again. So it is while
@@ -154,6 +156,7 @@ func (c *Coordinator) append(p *partition, records []Record, done func(protocol.
 func (c *Coordinator) change(t *transaction, next state, then func(protocol.Code)) {
 	invariant.Check(!t.writing)
 	t.writing = true
+	c.owe(t, max(t.owed, next.partitions()))
 	rec := Record{Key: key(t.id), Value: next.value(c.o.Version())}
 	c.append(t.home, []Record{rec}, func(code protocol.Code) {
 		t.writing = false
@@ -166,6 +169,8 @@ func (c *Coordinator) change(t *transaction, next state, then func(protocol.Code
 			c.o.Entered(next.status)
 		case !t.known:
 			t.home.remove(c, t)
+		default:
+			c.owe(t, t.partitions())
 		}
 		then(storeError(code))
 		c.settled(t)

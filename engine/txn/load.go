@@ -122,4 +122,5 @@ func (p *partition) remove(c *Coordinator, t *transaction) {
 	c.alarms.Remove(&t.alarm.slot)
 	c.bytes -= t.bytes
 	t.bytes = 0
+	c.owe(t, 0)
 }

@@ -3,13 +3,16 @@ package txn
 import "millrace/protocol"
 
 // What transactions hold of the heap is charged by estimate and bounded, since whoever reaches the
-// broker can make transactional ids. What is loaded is charged and never refused.
+// broker can make transactional ids. What is loaded is charged and never refused; nor are markers,
+// without which nothing would end. So they are counted when their partitions are added, against as much
+// memory again: idle ids do not take their room.
 
 // What things take beside their names.
 const (
 	transactionCost = 500
 	topicCost       = 80
-	partitionCost   = 264 // with its marker, which nothing may refuse at the end
+	partitionCost   = 4
+	markerCost      = 260
 )
 
 // endRoom is what a record may grow by until its transaction has ended: the next producer id.
@@ -32,6 +35,20 @@ func (c *Coordinator) weigh(t *transaction) {
 	n := transactionCost + 2*len(t.id) + t.size()
 	c.bytes += n - t.bytes
 	t.bytes = n
+	c.owe(t, t.partitions())
+}
+
+func (s *state) partitions() (n int) {
+	for i := range s.topics {
+		n += len(s.topics[i].parts)
+	}
+	return n
+}
+
+// owe notes how many markers the end of t will take.
+func (c *Coordinator) owe(t *transaction, markers int) {
+	c.owed += markers - t.owed
+	t.owed = markers
 }
 
 // spare says whether so many bytes more may be held, for a new id or one that is there.
@@ -52,6 +69,11 @@ func (c *Coordinator) fits(t *transaction, next *state) protocol.Code {
 		return protocol.None
 	}
 	if !c.spare(grows, false) {
+		return protocol.CoordinatorNotAvailable
+	}
+	if more := next.partitions() - t.partitions(); more > 0 && (c.owed+more)*markerCost > c.o.Memory {
+		c.warn("open transactions have too many partitions: further ones wait", "partitions", c.owed,
+			"limit", c.o.Memory/markerCost)
 		return protocol.CoordinatorNotAvailable
 	}
 	if batchOverhead+recordOverhead+endRoom+len(t.id)+next.recordMax() > c.o.BatchMax() {

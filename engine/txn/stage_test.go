@@ -326,12 +326,16 @@ func (s *stage) check() {
 		}
 	}
 	var live, loaded []string
+	owed := 0
 	for _, p := range s.c.order {
 		if len(p.ids) != len(p.list) {
 			s.t.Fatal("ids are lost")
 		}
 		for i, t := range p.list {
-			held += t.bytes
+			held, owed = held+t.bytes, owed+t.owed
+			if !t.writing && t.owed != t.partitions() {
+				s.t.Fatalf("%s is to take %d markers", t.id, t.owed)
+			}
 			markers += len(t.markers)
 			if t.index != i || p.ids[t.id] != t || t.home != p {
 				s.t.Fatal("an id is not where it belongs")
@@ -348,7 +352,7 @@ func (s *stage) check() {
 			}
 		}
 	}
-	if held != s.c.bytes || markers != len(s.c.markers) {
+	if held != s.c.bytes || markers != len(s.c.markers) || owed != s.c.owed {
 		s.t.Fatalf("%d bytes are charged, %d there; %d markers, %d there", s.c.bytes, held, len(s.c.markers), markers)
 	}
 	c := New(s.o) // what is loaded from the log is what is there

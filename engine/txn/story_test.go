@@ -565,3 +565,21 @@ func TestRepeatedPartitionsLeaveNoRoom(t *testing.T) {
 		t.Error(len(got), cap(got))
 	}
 }
+
+// All may end at once, and nothing refuses a marker.
+func TestMarkersHaveRoomBeforehand(t *testing.T) {
+	o := Defaults()
+	o.Memory = 100 * markerCost
+	s := newStage(t, o)
+	s.topics["wide"] = topicRow{protocol.TopicID{5}, 60}
+	all := make([]int32, 60)
+	for i := range all {
+		all[i] = int32(i)
+	}
+	x, y := s.init("x"), s.init("y")
+	first, second := s.add("x", x, "wide", all...), s.add("y", y, "wide", all...)
+	if first != "NONE" || second != "COORDINATOR_NOT_AVAILABLE" {
+		t.Error(first, second)
+	}
+	s.check()
+}
