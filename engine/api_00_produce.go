@@ -31,7 +31,7 @@ func (c *Core) produce(f *conn.Frame) {
 	t := c.produces.take(c, rq)
 	t.parts = slices.Grow(t.parts, rq.Partitions) // at once: doubling leaves four times as much garbage
 	t.to, t.version, t.correlation, t.size = f.To, f.Version, f.Correlation, len(f.Body)
-	t.acks, t.timeout, t.from, t.pipelined = rq.Acks, rq.TimeoutMillis, f.Session, f.Pipelined
+	t.acks, t.timeout, t.host, t.pipelined = rq.Acks, rq.TimeoutMillis, f.Session.Host, f.Pipelined
 	t.txn, t.aligned = append(t.txn, rq.TransactionalID...), f.Aligned
 	if t.trace = nil; c.sampler != nil {
 		t.trace = c.trace(f)
@@ -43,7 +43,7 @@ func (c *Core) produce(f *conn.Frame) {
 	internal := f.Session.ClientID == "__admin_client"
 	view, remote := c.authz.ViewOf(f, c.topics.image), false
 	for rq.NextTopic() {
-		remote = c.planTopic(t, rq, view, refuse, internal) || remote
+		remote = c.planTopic(t, rq, view, f.Session, refuse, internal) || remote
 	}
 	if code := t.transactions(view); code != protocol.None {
 		t.refuse(code)
@@ -60,8 +60,8 @@ func (c *Core) produce(f *conn.Frame) {
 
 // planTopic looks up the partitions of the request's topic and sorts them into sub-requests.
 // It says whether another core is involved.
-func (c *Core) planTopic(t *produceTask, rq *hot.ProduceRequest, view *authz.View, refuse protocol.Code,
-	internal bool) bool {
+func (c *Core) planTopic(t *produceTask, rq *hot.ProduceRequest, view *authz.View, by *conn.Session,
+	refuse protocol.Code, internal bool) bool {
 	from := len(t.names)
 	t.names = append(t.names, rq.Topic.Name...)
 	top := c.topics.resolve(rq.Topic.Name, rq.Topic.ID)
@@ -88,7 +88,7 @@ func (c *Core) planTopic(t *produceTask, rq *hot.ProduceRequest, view *authz.Vie
 		case top.meta.Internal && !internal:
 			p.code = protocol.InvalidTopicException
 		case top.parts[p.tp.Partition].elsewhere,
-			len(c.firsts) > 0 && c.firsts.overtakes(c.now.Mono, t.from.Principal, rq, false):
+			len(c.firsts) > 0 && c.firsts.overtakes(c.now.Mono, by.Principal, rq, false):
 			p.tp.Topic, p.code = top.meta.ID, protocol.NotLeaderOrFollower
 		default:
 			p.tp.Topic = top.meta.ID
@@ -99,7 +99,7 @@ func (c *Core) planTopic(t *produceTask, rq *hot.ProduceRequest, view *authz.Vie
 			remote = remote || pl.core != c.id
 		}
 		if p.code != protocol.None && c.firsts != nil && !denied {
-			c.firsts.overtakes(c.now.Mono, t.from.Principal, rq, true)
+			c.firsts.overtakes(c.now.Mono, by.Principal, rq, true)
 		}
 	}
 	return remote

@@ -18,7 +18,7 @@ import (
 // each core that owns some of the partitions has a sub-request.
 type produceTask struct {
 	to          conn.Ref
-	from        *conn.Session
+	host        string // of the client
 	version     int16
 	acks        int16
 	timeout     int32 // ms

@@ -83,7 +83,7 @@ type transformJob struct {
 
 func (j *transformJob) delayed() *delayedBatch { return j.part.delayed.numbered(j.number) }
 
-func (j *transformJob) network() string { return conn.Network(j.delayed().sub.task.from.Host) }
+func (j *transformJob) network() string { return conn.Network(j.delayed().sub.task.host) }
 
 func (t *transformPool) running() int { return t.usual.running + t.large.running }
 

@@ -10,7 +10,7 @@ func repeats[T any, K comparable](list []T, key func(T) K) bool {
 	if len(list) <= repeatsMax {
 		return false
 	}
-	seen := make(map[K]struct{})
+	seen := make(map[K]struct{}, len(list))
 	for i, item := range list {
 		if seen[key(item)] = struct{}{}; i+1-len(seen) > repeatsMax {
 			return true

@@ -77,7 +77,7 @@ const (
 )
 
 // Excess is a session that is to be ended since n has got more partitions, nil: none. Where all have too many it is
-// the largest: who invents partitions must not end those of others.
+// the largest: who invents partitions does not keep narrow ones out.
 func (s *Sessions) Excess(n *Session) *Session {
 	switch {
 	case !n.over && len(n.Touched) > mostPartitions:

@@ -39,7 +39,7 @@ func now() clock.Instant { return clock.System{}.Now().Mono }
 func (o *office) leased(d time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if d >= o.granted || time.Since(o.grantedAt) > 2*o.granted {
+	if d > 0 && (d >= o.granted || time.Since(o.grantedAt) > 2*o.granted) {
 		o.granted, o.grantedAt = d, time.Now()
 	}
 }
