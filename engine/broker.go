@@ -116,6 +116,10 @@ func (b *Broker) introduce() {
 
 func (b *Broker) openDir() error {
 	for _, dir := range b.cfg.dirs() {
+		// Before anything is made there: Kafka would not start beside it.
+		if _, err := b.cfg.FS.Stat(filepath.Join(dir, "recovery-point-offset-checkpoint")); err == nil {
+			return fmt.Errorf("engine: %s is a log directory of Apache Kafka: see millrace import", dir)
+		}
 		if err := b.lock("data directory", dir, "lock"); err != nil {
 			return err
 		}

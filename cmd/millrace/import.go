@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"millrace/engine"
@@ -35,7 +37,9 @@ import (
 // importer is one run of `millrace import`.
 type importer struct {
 	from, to string
-	node     int32
+	metadata string
+	node     int32 // negative: as the source
+	force    bool
 	recover  bool
 	out      io.Writer
 
@@ -57,10 +61,15 @@ func importCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&i.to, "data", "data", "data directory to make: empty, or not there yet")
-	f.Int32Var(&i.node, "node-id", 1, "node.id that the broker will have")
+	f.Int32Var(&i.node, "node-id", 0, "node.id that the broker will have (default: Kafka's)")
+	f.StringVar(&i.metadata, "metadata-dir", "", "Kafka's metadata.log.dir, if that is another than DIR")
+	f.BoolVar(&i.force, "force", false, "go on where it says that records may be lost")
 	f.BoolVar(&i.recover, "recover", false, "take an unclean source; of a last segment that is damaged, what is whole")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		i.from, i.out = args[0], cmd.OutOrStdout()
+		if !f.Changed("node-id") {
+			i.node = -1
+		}
 		if err := i.run(cmd.Context()); err != nil {
 			return cli.Failed("%w", err)
 		}
@@ -80,14 +89,26 @@ func (i *importer) run(context.Context) (err error) {
 			err = errors.Join(err, i.undo())
 		}
 	}()
-	if i.src, err = kafkadir.Open(i.from, i.recover); err != nil {
+	if i.src, err = kafkadir.Open(i.from, cmp.Or(i.metadata, i.from), i.recover); err != nil {
 		return err
 	}
 	if i.src.Cluster == "" {
 		return fmt.Errorf("%s/meta.properties has no cluster.id", i.from)
 	}
+	if err := i.doubt(i.src.Doubts); err != nil {
+		return err
+	}
+	if i.node < 0 {
+		id, err := strconv.ParseUint(i.src.Node, 10, 31)
+		if i.node = int32(id); err != nil {
+			i.node = 1
+		}
+	}
 	i.copy = &kafkadir.Copy{To: i.to, Recover: i.recover, Now: time.Now().UnixMilli(), Files: vfs.OS()}
 	if err := i.copy.Run(i.src); err != nil {
+		return err
+	}
+	if err := i.doubt(i.copy.Doubts); err != nil {
 		return err
 	}
 	var directory, storage [16]byte
@@ -104,6 +125,15 @@ func (i *importer) run(context.Context) (err error) {
 		return err
 	}
 	i.report()
+	return nil
+}
+
+// doubt refuses to go on where records may be lost, unless it is forced to.
+func (i *importer) doubt(doubts []string) error {
+	if len(doubts) > 0 && !i.force {
+		return fmt.Errorf("%s.\nIf that is known and wanted, add --force", strings.Join(doubts, ";\n"))
+	}
+	i.notes = append(i.notes, doubts...)
 	return nil
 }
 
@@ -205,6 +235,9 @@ func (i *importer) topic(t *kafkadir.Topic) raftmeta.NewTopic {
 		out.Replicas = append(out.Replicas, []protocol.NodeID{i.node})
 	}
 	configs := i.src.Configs[kafkadir.Resource{Type: kafkadir.TopicResource, Name: t.Name}]
+	if i.src.Configs == nil && raftmeta.InternalTopic(t.Name) { // else groups would forget their offsets in 7 days
+		configs = map[string]string{"cleanup.policy": "compact"}
+	}
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		value := configs[name]
 		list, item := configdef.NewResolver(0, nil).PlanTopic([]configdef.Wanted{{Name: name, Value: &value}})
@@ -263,9 +296,9 @@ func (i *importer) report() {
 	for _, n := range slices.Concat(i.src.Notes, i.notes) {
 		fmt.Fprintln(i.out, "note:", n)
 	}
-	fmt.Fprintln(i.out, "note: server.properties is not in the directory. Start with its settings (--config): "+
-		"else topics without a retention of their own lose what is older than 7 days")
 	for _, c := range i.copy.Cut {
 		fmt.Fprintln(i.out, "note: left behind:", c)
 	}
+	fmt.Fprintf(i.out, "Start with Kafka's settings, or topics without a retention of their own lose what is older "+
+		"than 7 days:\n  millrace serve --config server.properties --data %s --node-id %d\n", i.to, i.node)
 }

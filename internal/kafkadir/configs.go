@@ -20,8 +20,10 @@ import (
 // The cluster's metadata log: record batches whose values are a frame version, the kind of
 // the record, its version (all unsigned varints), and fields in the flexible encoding.
 
-// Kinds of records that say something of a topic, or of producer ids.
+// Kinds of records that say something of brokers, topics, configs or producer ids.
 const (
+	registerRecord    = 0
+	unregisterRecord  = 1
 	topicRecord       = 2
 	partitionRecord   = 3
 	configRecord      = 4
@@ -36,11 +38,12 @@ var leftOut = map[uint64]string{11: "SCRAM users", 14: "quotas", 18: "ACLs"}
 
 // readMetadata takes configs and the next producer id from the newest snapshot of the metadata log, and from
 // what follows it.
-func (s *Source) readMetadata() error {
-	dir := filepath.Join(s.Dir, metadata+"-0")
+func (s *Source) readMetadata(root string) error {
+	dir := filepath.Join(root, metadata+"-0")
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		s.Notes = append(s.Notes, "there is no "+metadata+": topics have the default configs")
+		s.Doubts = append(s.Doubts, root+" has no "+metadata+" (see --metadata-dir): topics get the default configs, "+
+			"so that those which were compacted or kept for long lose records")
 		return nil
 	}
 	if err != nil {
@@ -74,6 +77,17 @@ func (s *Source) readMetadata() error {
 	for _, what := range slices.Sorted(maps.Keys(m.leftOut)) {
 		s.Notes = append(s.Notes, "Kafka has had "+what+": they are not taken over")
 	}
+	if len(m.brokers) > 1 {
+		s.Doubts = append(s.Doubts, fmt.Sprintf("this is one of %d brokers: unless it was in sync and stopped last, "+
+			"it lacks acknowledged records, or has some that never were", len(m.brokers)))
+	}
+	s.Topics = slices.DeleteFunc(s.Topics, func(t Topic) bool {
+		gone := !t.ID.IsZero() && m.names[string(t.ID[:])] != t.Name
+		if gone {
+			s.Notes = append(s.Notes, fmt.Sprintf("the topic %s with id %s is left out: it was deleted", t.Name, t.ID))
+		}
+		return gone
+	})
 	return s.compare(m.counts)
 }
 
@@ -101,6 +115,7 @@ type metadataLog struct {
 	names   map[string]string // by topic id
 	counts  map[string]int    // of partitions, by the topic's name
 	configs map[Resource]map[string]string
+	brokers map[string]bool // by the bytes of their ids
 	leftOut map[string]bool
 	nextPID int64
 }
@@ -108,7 +123,7 @@ type metadataLog struct {
 func newMetadataLog() *metadataLog {
 	return &metadataLog{
 		names: map[string]string{}, counts: map[string]int{}, leftOut: map[string]bool{},
-		configs: map[Resource]map[string]string{},
+		configs: map[Resource]map[string]string{}, brokers: map[string]bool{},
 	}
 }
 
@@ -192,6 +207,10 @@ func (m *metadataLog) apply(value []byte) error {
 		return errRecord
 	}
 	switch kind {
+	case registerRecord:
+		m.brokers[string(f.take(4))] = true
+	case unregisterRecord:
+		delete(m.brokers, string(f.take(4)))
 	case topicRecord:
 		name, _ := f.text()
 		id := string(f.take(16))

@@ -37,6 +37,7 @@ type Copy struct {
 	Bytes    int64
 	Batches  int64
 	Cut      []string // what Recover left behind
+	Doubts   []string // see Source.Doubts
 	interval int64
 }
 
@@ -85,11 +86,14 @@ func (c *Copy) partition(t *Topic, n int32) error {
 			l.Segments = append(l.Segments, g)
 		}
 	}
-	l.Start = max(p.Start, 0)
+	l.Start = p.Start
 	if len(names) > 0 {
 		l.Start = max(l.Start, names[0])
 	}
 	l.Start = min(l.Start, l.End)
+	if l.End < p.End && !c.Recover {
+		c.Doubts = append(c.Doubts, fmt.Sprintf("%s ends at offset %d, and Kafka had %d", p.Dir, l.End, p.End))
+	}
 	if l.End > 0 {
 		c.Logs = append(c.Logs, l)
 	}

@@ -1,9 +1,13 @@
 package kafkadir
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"millrace/protocol/batch"
 )
 
 // recordOf makes a config record as Kafka's metadata log has it.
@@ -69,4 +73,45 @@ func FuzzOffsets(f *testing.F) {
 			}
 		}
 	})
+}
+
+// sourceOf is a directory with partition t-0 and these records in its metadata log.
+func sourceOf(t *testing.T, values ...[]byte) string {
+	dir := t.TempDir()
+	var b batch.Builder
+	b.Reset(batch.Options{})
+	for _, v := range values {
+		b.Add(0, nil, v, nil)
+	}
+	log, err := b.Finish()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, data := range map[string][]byte{
+		"meta.properties": nil, cleanMark: nil, "t-0/x": nil, metadata + "-0/00000000000000000000.log": log,
+	} {
+		name = filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, data, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+func TestDoubts(t *testing.T) {
+	broker := func(kind, id byte) []byte { return []byte{frameVersion, kind, 0, 0, 0, 0, id} }
+	for want, values := range map[string][][]byte{
+		"":                 {broker(registerRecord, 1), broker(registerRecord, 2), broker(unregisterRecord, 2)},
+		"one of 2 brokers": {broker(registerRecord, 1), broker(registerRecord, 2), broker(registerRecord, 1)},
+		"t is tiered":      {recordOf("t", "remote.storage.enable", "true")},
+	} {
+		dir := sourceOf(t, values...)
+		s, err := Open(dir, dir, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(s.Doubts, ""); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%q, not %q", got, want)
+		}
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,6 +27,7 @@ type Source struct {
 	Configs map[Resource]map[string]string // that were set while it ran
 	NextPID int64                          // that no producer has yet; 0: the source does not say
 	Notes   []string                       // what an operator should know
+	Doubts  []string                       // why records may be lost though all that is here is taken
 }
 
 // Resource is what has configs. Its type is as on the wire.
@@ -47,7 +49,8 @@ type Topic struct {
 // Partition is one of its directories.
 type Partition struct {
 	Dir   string
-	Start int64 // of log-start-offset-checkpoint, −1: not there
+	Start int64 // of log-start-offset-checkpoint
+	End   int64 // of recovery-point-offset-checkpoint: so far it was on the disk
 }
 
 const (
@@ -55,8 +58,9 @@ const (
 	metadata  = "__cluster_metadata"
 )
 
-// Open reads what a directory has. An unclean one is refused unless recover is set.
-func Open(dir string, recover bool) (*Source, error) {
+// Open reads what a directory has, with the metadata log in another or the same. An unclean one is refused unless
+// recover is set.
+func Open(dir, metadataDir string, recover bool) (*Source, error) {
 	s := &Source{Dir: dir}
 	props, err := properties(filepath.Join(dir, "meta.properties"))
 	if err != nil {
@@ -67,13 +71,34 @@ func Open(dir string, recover bool) (*Source, error) {
 		return nil, fmt.Errorf("kafkadir: %s was not stopped cleanly (it has no %s): start and stop Kafka on it, "+
 			"or take what is whole with --recover", dir, cleanMark)
 	}
-	starts, err := offsets(filepath.Join(dir, "log-start-offset-checkpoint"))
-	if err != nil {
+	if err := s.readTopics(); err != nil {
 		return nil, err
 	}
-	entries, err := os.ReadDir(dir)
+	if err := s.readMetadata(metadataDir); err != nil {
+		return nil, err
+	}
+	for i := range s.Topics {
+		t := &s.Topics[i]
+		if t.ID.IsZero() {
+			_, _ = rand.Read(t.ID[:]) // never fails, says its documentation
+		}
+		if strings.EqualFold(s.Configs[Resource{TopicResource, t.Name}]["remote.storage.enable"], "true") {
+			s.Doubts = append(s.Doubts, "the topic "+t.Name+" is tiered: what is only in remote storage is left behind")
+		}
+	}
+	return s, nil
+}
+
+// readTopics finds the directories of partitions.
+func (s *Source) readTopics() error {
+	starts, err := offsets(filepath.Join(s.Dir, "log-start-offset-checkpoint"))
 	if err != nil {
-		return nil, fmt.Errorf("kafkadir: %w", err)
+		return err
+	}
+	ends, _ := offsets(filepath.Join(s.Dir, "recovery-point-offset-checkpoint")) // they only serve as a check
+	entries, err := os.ReadDir(s.Dir)
+	if err != nil {
+		return fmt.Errorf("kafkadir: %w", err)
 	}
 	byName := map[string]*Topic{}
 	for _, e := range entries {
@@ -87,56 +112,42 @@ func Open(dir string, recover bool) (*Source, error) {
 			t = &Topic{Name: name}
 			byName[name] = t
 		}
-		if err := t.add(filepath.Join(dir, e.Name()), partition, starts); err != nil {
-			return nil, err
+		key := fmt.Sprintf("%s %d", name, partition)
+		p := Partition{Dir: filepath.Join(s.Dir, e.Name()), Start: starts[key], End: ends[key]}
+		if err := t.add(partition, p); err != nil {
+			return err
 		}
 	}
-	for _, name := range sortedNames(byName) {
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		t := byName[name]
-		for i, p := range t.Partitions {
-			if p.Dir == "" {
-				return nil, notHere(name, i)
-			}
-		}
-		if t.ID == (protocol.TopicID{}) {
-			_, _ = rand.Read(t.ID[:]) // never fails, says its documentation
+		if i := slices.IndexFunc(t.Partitions, func(p Partition) bool { return p.Dir == "" }); i >= 0 {
+			return notHere(name, i)
 		}
 		s.Topics = append(s.Topics, *t)
 	}
-	return s, s.readMetadata()
-}
-
-func sortedNames(m map[string]*Topic) []string {
-	names := make([]string, 0, len(m))
-	for n := range m {
-		names = append(names, n)
-	}
-	slices.Sort(names)
-	return names
+	return nil
 }
 
 // maxPartitions bounds what a directory's name can make us allocate.
 const maxPartitions = 100_000
 
-func (t *Topic) add(dir string, partition int32, starts map[string]int64) error {
+func (t *Topic) add(partition int32, p Partition) error {
 	if partition >= maxPartitions {
-		return fmt.Errorf("kafkadir: %s: partition %d", dir, partition)
+		return fmt.Errorf("kafkadir: %s: partition %d", p.Dir, partition)
 	}
 	for int(partition) >= len(t.Partitions) {
-		t.Partitions = append(t.Partitions, Partition{Start: -1})
-	}
-	p := Partition{Dir: dir, Start: -1}
-	if at, ok := starts[fmt.Sprintf("%s %d", t.Name, partition)]; ok {
-		p.Start = at
+		t.Partitions = append(t.Partitions, Partition{})
 	}
 	t.Partitions[partition] = p
-	id, err := topicID(dir)
-	if err != nil {
+	id, err := topicID(p.Dir)
+	switch {
+	case err != nil || id.IsZero():
 		return err
+	case !t.ID.IsZero() && id != t.ID:
+		return fmt.Errorf("kafkadir: %s is of another topic of that name than the partitions before it: "+
+			"start and stop Kafka once more", p.Dir)
 	}
-	if id != (protocol.TopicID{}) {
-		t.ID = id
-	}
+	t.ID = id
 	return nil
 }
 

@@ -239,6 +239,7 @@ func TestImport(t *testing.T) {
 		t.Fatalf("Kafka has %d records, %v, %v", len(want.Lines), want.Bounds, want.Groups)
 	}
 	refusals(t, source)
+	elsewhere(t, source)
 	aborts := takeAborts(t, source, true) // as after a power loss
 	must(t, os.WriteFile(filepath.Join(source, "empty-0", "leader-epoch-checkpoint"), []byte("0\n1\n40 0\n"), 0o600))
 	before, dir := tree(t, source), filepath.Join(t.TempDir(), "data")
@@ -345,6 +346,9 @@ func refusals(t *testing.T, source string) {
 		{"corrupt at 0: crc", func(dir string) error { return patch(filepath.Join(dir, "txn-0"), 60, 0xff) }},
 		{"partition 1 is not here", func(dir string) error { return os.RemoveAll(filepath.Join(dir, "plain-1")) }},
 		{"partition 2 is not here", func(dir string) error { return os.RemoveAll(filepath.Join(dir, "plain-2")) }},
+		{"has no __cluster_metadata", func(dir string) error { return os.RemoveAll(filepath.Join(dir, "__cluster_metadata-0")) }},
+		{"ends at offset 0", func(dir string) error { return os.Truncate(filepath.Join(dir, "txn-0", "00000000000000000000.log"), 0) }},
+		{"another topic of that name", func(dir string) error { return reidentify(filepath.Join(dir, "plain-1")) }},
 		{"no log directory", func(dir string) error { return os.Remove(filepath.Join(dir, "meta.properties")) }},
 	} {
 		dir := copyOf()
@@ -355,6 +359,27 @@ func refusals(t *testing.T, source string) {
 		if _, err := os.Stat(filepath.Join(to, "meta.properties")); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("%s: a data directory was made", x.words)
 		}
+	}
+}
+
+func reidentify(dir string) error {
+	return os.WriteFile(filepath.Join(dir, "partition.metadata"), []byte("version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAABQ"), 0o600)
+}
+
+// elsewhere: the metadata log has a directory of its own, and does not know one topic any more.
+func elsewhere(t *testing.T, source string) {
+	dir, metadata := filepath.Join(t.TempDir(), "copy"), t.TempDir()
+	must(t, os.CopyFS(dir, os.DirFS(source)))
+	must(t, os.Rename(filepath.Join(dir, "__cluster_metadata-0"), filepath.Join(metadata, "__cluster_metadata-0")))
+	must(t, reidentify(filepath.Join(dir, "open-0")))
+	out, code := imported(t, dir, "--metadata-dir", metadata, "--data", filepath.Join(t.TempDir(), "data"))
+	if code != 0 || !strings.Contains(out, "open with id AAAAAAAAAAAAAAAAAAAABQ is left out") {
+		t.Errorf("exit code %d: %s", code, out)
+	}
+	before := tree(t, dir)
+	out, code = program(t, "serve", "--data", dir, "--listen", "127.0.0.1:0", "--admin", "none")
+	if code != 1 || !strings.Contains(out, "see millrace import") || tree(t, dir) != before {
+		t.Errorf("a broker on Kafka's directory: exit code %d: %s", code, out)
 	}
 }
 

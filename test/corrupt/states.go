@@ -112,7 +112,7 @@ func (m *maker) takeOver(ctx context.Context) error {
 		return err
 	}
 	s := &state{name: "imported", dir: filepath.Join(m.scratch, "state-imported")}
-	out, err := exec.CommandContext(ctx, m.o.bin, "import", from, "--data", s.dir).CombinedOutput()
+	out, err := exec.CommandContext(ctx, m.o.bin, "import", from, "--force", "--data", s.dir).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("import: %w\n%s", err, out)
 	}
