@@ -43,7 +43,7 @@ type survey struct {
 }
 
 // directory looks at a whole data directory.
-func (t *Tool) directory(dir string) {
+func (t *Tool) directory(dir string) error {
 	s := &survey{t: t, dir: dir, replay: map[journal.ID]uint64{}, from: map[protocol.TopicPartition]string{},
 		records: map[protocol.TopicPartition]*manifest.Record{}, copies: map[protocol.TopicPartition]string{},
 		deleted: deletions{map[protocol.TopicID]bool{}, map[protocol.TopicPartition]int64{}}}
@@ -65,6 +65,11 @@ func (t *Tool) directory(dir string) {
 		}
 	}
 	s.snapshots()
+	chosen := func(l *segment.LogInfo) bool { return string(l.Topic) == t.o.Topic }
+	if t.o.Topic != "" && !slices.ContainsFunc(s.logs, chosen) { // else a slip would find no damage
+		return fmt.Errorf("inspect: no checkpoint of %s has a partition of topic %s", dir, t.o.Topic)
+	}
+	return nil
 }
 
 func (s *survey) properties() {
@@ -407,7 +412,7 @@ func (s *survey) segment(l *segment.LogInfo, i int, dir string) {
 		}
 	}
 	if s.t.o.Deep && !s.t.o.Verify && g.OnDisk {
-		s.t.log(name, g.Base)
+		s.t.log(name, g.Base, false)
 	}
 	c := &check{t: s.t, s: g, tp: l.TP}
 	if i == len(l.Segments)-1 {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"millrace/internal/vfs"
@@ -21,8 +22,8 @@ import (
 // errLimit ends a walk early.
 var errLimit = errors.New("enough")
 
-// log shows a .log file of its own.
-func (t *Tool) log(path string, base int64) {
+// log shows a .log file of its own. closed: it must end with its last batch.
+func (t *Tool) log(path string, base int64, closed bool) {
 	f, size, err := t.open(path)
 	if t.failed(path, err) {
 		return
@@ -46,6 +47,10 @@ func (t *Tool) log(path string, base int64) {
 	case errors.Is(err, errLimit) || err == nil && valid == size:
 	case err != nil && !errors.As(err, &bad):
 		t.failed(path, err)
+	case closed:
+		if !t.failed(path, err) {
+			t.bad(path, valid, "length")
+		}
 	default:
 		t.tornEnd(f, path, valid, size, err)
 	}
@@ -249,12 +254,15 @@ func (t *Tool) sums(path string) {
 // partition shows a partition's directory of its own: each segment's files, against
 // one another when they are sealed.
 func (t *Tool) partition(dir string, names []string) error {
-	for _, name := range names {
+	ofKafka := slices.Contains(names, "leader-epoch-checkpoint") // which has no journal that a segment could go on in
+	logs := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.HasSuffix(name, ".log") })
+	slices.Sort(logs)
+	for i, name := range logs {
 		base, ok := partdir.BaseOf(name)
-		if !ok || !strings.HasSuffix(name, ".log") {
+		if !ok {
 			continue
 		}
-		t.log(filepath.Join(dir, name), base)
+		t.log(filepath.Join(dir, name), base, ofKafka && i < len(logs)-1)
 		for _, ending := range []string{".index", ".timeindex", ".txnindex", ".sums"} {
 			path := partdir.File(dir, base, ending)
 			if _, err := t.files.Stat(path); err == nil {

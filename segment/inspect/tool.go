@@ -91,8 +91,7 @@ func (t *Tool) Path(path string) error {
 	}
 	for _, name := range []string{"meta.properties", "journal", "checkpoint"} {
 		if _, err := t.files.Stat(filepath.Join(path, name)); err == nil {
-			t.directory(path)
-			return nil
+			return t.directory(path)
 		}
 	}
 	names, err := t.files.List(path)
@@ -124,7 +123,7 @@ func (t *Tool) file(path string) error {
 			t.journal(j, id, 0)
 		}
 	case isSegment && ending == ".log":
-		t.log(path, base)
+		t.log(path, base, false)
 	case isSegment && ending == ".index":
 		t.index(path, base)
 	case isSegment && ending == ".timeindex":

@@ -263,6 +263,9 @@ func TestImport(t *testing.T) {
 // takenOver compares what a broker serves from dir with what Kafka served.
 func takenOver(t *testing.T, dir string, topics map[string]int32, want served) {
 	verified(t, dir)
+	if out, code := dumped(t, "--verify", "--topic", "plane", dir); code == 0 {
+		t.Errorf("a topic that is not there: %s", out)
+	}
 	p := Start(t, dir, "--cores", "2")
 	servedBy(t, p.Addr, topics).same(t, want, "taken over")
 	finished(t, p.Addr)
@@ -375,6 +378,11 @@ func elsewhere(t *testing.T, source string) {
 	out, code := imported(t, dir, "--metadata-dir", metadata, "--data", filepath.Join(t.TempDir(), "data"))
 	if code != 0 || !strings.Contains(out, "open with id AAAAAAAAAAAAAAAAAAAABQ is left out") {
 		t.Errorf("exit code %d: %s", code, out)
+	}
+	first := filepath.Join(dir, "plain-0", "00000000000000000000.log")
+	must(t, os.Truncate(first, 2<<20)) // zeros
+	if out, code := dumped(t, "--verify", filepath.Dir(first)); code != 1 {
+		t.Errorf("a closed segment ends in zeros: exit code %d: %s", code, out)
 	}
 	before := tree(t, dir)
 	out, code = program(t, "serve", "--data", dir, "--listen", "127.0.0.1:0", "--admin", "none")
