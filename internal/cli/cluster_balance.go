@@ -26,8 +26,8 @@ type mover struct {
 }
 
 func (m *mover) command(cmd *cobra.Command, run func(ctx context.Context, args []string) error) *cobra.Command {
-	cmd.Long = cmd.Short + ".\nIt shows the plan; with --execute it carries that out and waits. " +
-		"Ctrl-C ends the wait, not the moves."
+	cmd.Long = cmd.Short + ".\nIt shows the plan; with --execute it plans anew, by the sizes of the moment, carries " +
+		"that out and waits.\nThen all partitions get their preferred leaders. Ctrl-C ends the wait, not the moves."
 	cmd.Flags().BoolVar(&m.execute, "execute", false, "carry the plan out")
 	cmd.Flags().Int64Var(&m.throttle, "throttle", 0, "bytes a second that each broker copies meanwhile (0: no limit)")
 	return m.Open(cmd, func(ctx context.Context, args []string) error {
@@ -66,6 +66,9 @@ func (m *mover) run(ctx context.Context) error {
 		return Failed("%d partitions are being reassigned: wait for them", len(now))
 	}
 	l, err := m.layout(ctx)
+	if err == nil && len(m.drained) > 0 {
+		err = m.seesAll(ctx, l)
+	}
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,8 @@ type layout struct {
 	Offline         int `json:"offline"`
 	UnderReplicated int `json:"under_replicated"`
 
-	parts []*balance.Partition
+	parts  []*balance.Partition
+	unseen []string // topics that brokers have, and the metadata has not
 }
 
 type memberRow struct {
@@ -93,10 +94,29 @@ func (a *App) layout(ctx context.Context) (*layout, error) {
 			row(r.Broker).Bytes += r.Size
 			if p := parts[fmt.Sprint(r.Topic, "/", r.Partition)]; p != nil {
 				p.Bytes = max(p.Bytes, r.Size)
+			} else {
+				l.unseen = append(l.unseen, r.Topic)
 			}
 		}
 	}
 	return l, err
+}
+
+// seesAll is an error if topics are hidden from the caller: a broker that looks empty may have their only replicas.
+func (a *App) seesAll(ctx context.Context, l *layout) error {
+	if len(l.unseen) == 0 {
+		return nil
+	}
+	m, err := a.metadata(ctx, slices.Compact(slices.Sorted(slices.Values(l.unseen))), false)
+	if err != nil {
+		return err
+	}
+	for _, t := range m.Topics { // others were made or deleted just now
+		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			return Failed("the topic %s is hidden from this user: DESCRIBE on all topics is needed", deref(t.Topic))
+		}
+	}
+	return nil
 }
 
 type voterRow struct {
@@ -231,6 +251,9 @@ func (a *App) dispensable(ctx context.Context, id int32, lost bool) error {
 	case b.Replicas > 0:
 		return Failed("broker %d has %d replicas: 'millrace cluster drain %d' moves them, --force gives them up",
 			id, b.Replicas, id)
+	}
+	if err := a.seesAll(ctx, l); err != nil {
+		return err
 	}
 	members, _, err := a.quorum(ctx)
 	if slices.ContainsFunc(members, func(r voterRow) bool { return r.ID == id && r.Role != "observer" }) {

@@ -194,12 +194,16 @@ func setting(args []string) ([]change, error) {
 	return out, err
 }
 
-func deleting(names []string) []change {
+// deleting refuses what cannot be one name: a broker deletes any without a word.
+func deleting(names []string) ([]change, error) {
 	var out []change
 	for _, n := range names {
+		if strings.ContainsAny(n, ",= ") {
+			return nil, Usage("%q: want the name of one config", n)
+		}
 		out = append(out, change{op: kmsg.IncrementalAlterConfigOpDelete, name: n})
 	}
-	return out
+	return out, nil
 }
 
 func configSet(a *App) *cobra.Command {
@@ -234,7 +238,11 @@ func configDelete(a *App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.alterConfigs(ctx, kind, []string{name}, deleting(args[2:]), false)
+		changes, err := deleting(args[2:])
+		if err != nil {
+			return err
+		}
+		return a.alterConfigs(ctx, kind, []string{name}, changes, false)
 	})
 }
 
@@ -253,7 +261,10 @@ func topicAlterConfig(a *App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		changes = append(changes, deleting(remove)...)
-		return a.alterConfigs(ctx, kmsg.ConfigResourceTypeTopic, args, changes, false)
+		deleted, err := deleting(remove)
+		if err != nil {
+			return err
+		}
+		return a.alterConfigs(ctx, kmsg.ConfigResourceTypeTopic, args, append(changes, deleted...), false)
 	})
 }

@@ -74,9 +74,12 @@ func (o origin) position(start, end, byTime int64) int64 {
 // epoch, or a duration back from now.
 func parseTime(s string, now time.Time) (int64, error) {
 	if ms, err := strconv.ParseInt(s, 10, 64); err == nil && ms >= 0 {
+		if ms >= 1e7 && ms < 1e11 { // seconds, or a date without its dashes: all would be read again
+			return 0, Usage("time %q: as milliseconds that is %s", s, time.UnixMilli(ms).UTC().Format(time.RFC3339))
+		}
 		return ms, nil
 	}
-	if d, err := time.ParseDuration(strings.TrimPrefix(s, "-")); err == nil {
+	if d, err := time.ParseDuration(strings.TrimPrefix(s, "-")); err == nil && s[0] != '+' {
 		return now.Add(-d.Abs()).UnixMilli(), nil
 	}
 	layouts := []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05", "2006-01-02"}
@@ -85,5 +88,5 @@ func parseTime(s string, now time.Time) (int64, error) {
 			return t.UnixMilli(), nil
 		}
 	}
-	return 0, Usage("time %q: want 2006-01-02T15:04:05Z, 2006-01-02, milliseconds or a duration like -2h", s)
+	return 0, Usage("time %q: want 2006-01-02T15:04:05Z, 2006-01-02 (in UTC), milliseconds or a duration like -2h", s)
 }

@@ -155,7 +155,9 @@ func (pf *produceFlags) dress(rec *kgo.Record, headers []kgo.RecordHeader, keyed
 	if pf.partition >= 0 {
 		rec.Partition = int32(pf.partition)
 	}
-	if len(rec.Value) == 0 && pf.tombstone {
-		rec.Value = nil
+	if len(rec.Value) == 0 { // the reader makes it null, which deletes a key
+		if rec.Value = []byte{}; pf.tombstone {
+			rec.Value = nil
+		}
 	}
 }

@@ -10,16 +10,20 @@ var (
 	throttle = field{Name: "--throttle", Label: "Bytes a second for each broker", Type: "number", Hint: "no limit"}
 	login    = []field{{Name: "user", Label: "User", Required: true},
 		{Name: "stdin", Label: "Password", Type: "password", Required: true}}
-	binding = []field{
+)
+
+// binding has an ACL whose names are one of these.
+func binding(patterns ...string) []field {
+	return []field{
 		{Name: "--allow-principal", Label: "Allow", Hint: "User:alice"}, {Name: "--deny-principal", Label: "Or deny"},
 		{Name: "--operation", Label: "Operations", Hint: "read,describe"},
 		{Name: "--topic", Label: "Topic"}, {Name: "--group", Label: "Group"},
 		{Name: "--transactional-id", Label: "Transactional id"},
 		{Name: "--cluster", Label: "The cluster itself", Choices: []string{"false", "true"}},
-		{Name: "--resource-pattern-type", Label: "Names are", Choices: []string{"literal", "prefixed"}},
+		{Name: "--resource-pattern-type", Label: "Names are", Choices: patterns},
 		{Name: "--host", Label: "From the address", Hint: "any"},
 	}
-)
+}
 
 func quota(hint string) []field {
 	return []field{{Name: "--name...", Label: "For, one a line", Type: "lines", Hint: "user=alice"},
@@ -43,6 +47,7 @@ var actions = map[string]action{
 		Fields: []field{{Name: "--num", Label: "How many more", Type: "number", Required: true}}},
 	"produce": {Title: "Produce a message", words: "topic produce " + sizedValue + " -- $", Fields: []field{
 		{Name: "--key", Label: "Key", Hint: "none"}, {Name: "stdin", Label: "Value", Type: "lines"},
+		{Name: "--tombstone", Label: "An empty value deletes the key", Choices: []string{"false", "true"}},
 		{Name: "--header...", Label: "Headers, one a line", Type: "lines", Hint: "name=value"},
 		{Name: "--partition", Label: "Partition", Type: "number", Hint: "by the key"}}},
 
@@ -77,11 +82,12 @@ var actions = map[string]action{
 		{Name: "--partition", Label: "Partition", Type: "number", Required: true},
 		{Name: "--core", Label: "Core", Type: "number", Required: true}}},
 
-	"create-user":  {Title: "Create user", words: "user create", Fields: login},
-	"update-user":  {Title: "Change password", words: "user update", Fields: login},
-	"delete-user":  {Title: "Delete user", words: "user delete", Fields: login[:1], Danger: true},
-	"create-acl":   {Title: "Create ACLs", words: "acl create", Fields: binding},
-	"delete-acl":   {Title: "Delete ACLs", words: "acl delete", Fields: binding, Dry: dryRun, Danger: true},
+	"create-user": {Title: "Create user", words: "user create", Fields: login},
+	"update-user": {Title: "Change password", words: "user update", Fields: login},
+	"delete-user": {Title: "Delete user", words: "user delete", Fields: login[:1], Danger: true},
+	"create-acl":  {Title: "Create ACLs", words: "acl create", Fields: binding("literal", "prefixed")},
+	"delete-acl": {Title: "Delete ACLs", words: "acl delete", Fields: binding("any", "literal", "prefixed"),
+		Dry: dryRun, Danger: true},
 	"set-quota":    {Title: "Set quota", words: "quota set", Fields: quota("producer_byte_rate=10MiB")},
 	"delete-quota": {Title: "Delete quota", words: "quota delete", Fields: quota("producer_byte_rate"), Danger: true},
 }

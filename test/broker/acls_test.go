@@ -49,3 +49,16 @@ func TestACLsOutliveTheProcess(t *testing.T) {
 		}
 	}
 }
+
+// The broker would look empty, and have the only replicas of such a topic.
+func TestNoDrainBesideAHiddenTopic(t *testing.T) {
+	c := planTrio(t)
+	c.Settings["authorizer.class.name"], c.Settings["allow.everyone.if.no.acl.found"] = configdef.StandardAuthorizer, "true"
+	c.start().spread("hr")
+	c.do("acl create --deny-principal ANONYMOUS --operation all --topic hr")
+	await(t, "the denial", func() bool { m, err := c.Nodes[0].Metadata(); return err == nil && len(m.Topics) == 0 })
+	await(t, "the refusal", func() bool {
+		code, _, errs := c.try("cluster drain 3")
+		return code == 1 && strings.Contains(errs, "hr is hidden")
+	})
+}

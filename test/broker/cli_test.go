@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -65,6 +66,22 @@ func TestProduceTakesTheLastLine(t *testing.T) {
 	}
 	if _, out, _ := p.cli(t, "", "topic", "consume", "a", "-e"); out != "one\nhello\n" {
 		t.Errorf("%q", out)
+	}
+}
+
+func TestProduceDeletesKeysOnlyWhenAsked(t *testing.T) {
+	p := Start(t, "", small...)
+	for _, flag := range []string{"-q", "-Z"} {
+		if code, out, errs := p.cli(t, "\n", "topic", "produce", "a", "-k", "k", flag); code != 0 {
+			t.Fatalf("code %d\n%s%s", code, out, errs)
+		}
+	}
+	var null []bool
+	for cl, ctx := reader(t, p, "a"), within(t, time.Minute); len(null) < 2 && ctx.Err() == nil; {
+		cl.PollFetches(ctx).EachRecord(func(r *kgo.Record) { null = append(null, r.Value == nil) })
+	}
+	if !slices.Equal(null, []bool{false, true}) {
+		t.Error(null)
 	}
 }
 

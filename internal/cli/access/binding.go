@@ -1,6 +1,8 @@
 package access
 
 import (
+	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -91,6 +93,11 @@ func (o *aclFlags) bindings() (list []binding, err error) {
 	case o.consumer && len(o.groups) == 0:
 		return nil, cli.Usage("--consumer needs --group")
 	}
+	if !o.filter { // those that were stored so can still be found
+		if err := o.canMatch(pattern); err != nil {
+			return nil, err
+		}
+	}
 	for _, b := range o.resources(pattern) {
 		operations, err := o.operationsOn(b.Type)
 		if err != nil {
@@ -101,6 +108,24 @@ func (o *aclFlags) bindings() (list []binding, err error) {
 		}
 	}
 	return sorted(list), nil
+}
+
+var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
+
+// canMatch refuses what a broker would store, and never apply: a denial like that leaves the access open.
+func (o *aclFlags) canMatch(pattern kmsg.ACLResourcePatternType) error {
+	for _, host := range o.hosts {
+		if _, err := netip.ParseAddr(host); err != nil && host != "*" {
+			return cli.Usage("--host %q: want one IP address, or *", host)
+		}
+	}
+	for _, topic := range o.topics {
+		if !topicName.MatchString(topic) && (topic != "*" || pattern != kmsg.ACLResourcePatternTypeLiteral) {
+			return cli.Usage("--topic %q: no topic is called so. Repeat --topic for several; for all that begin "+
+				"alike give that beginning, and --resource-pattern-type prefixed", topic)
+		}
+	}
+	return nil
 }
 
 func (o *aclFlags) resources(pattern kmsg.ACLResourcePatternType) (list []binding) {

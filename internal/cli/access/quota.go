@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,6 +44,9 @@ func (e entity) String() string {
 	return strings.Join(parts, ",")
 }
 
+// listed is in a name that was copied from a list of entities. Other commas are those of certificates.
+var listed = regexp.MustCompile(`^<default>$|,(user|client-id|ip)=`)
+
 // entityFlags adds --name and --default, and returns what reads them.
 func entityFlags(cmd *cobra.Command) func() (entity, error) {
 	names := cmd.Flags().StringArray("name", nil, "user=NAME, client-id=NAME or ip=ADDRESS (repeatable)")
@@ -54,6 +58,9 @@ func entityFlags(cmd *cobra.Command) func() (entity, error) {
 		}
 		e := entity{}
 		for _, p := range pairs {
+			if listed.MatchString(p[1]) {
+				return nil, cli.Usage("--name %s=%s: give each part a --name of its own, or a --default", p[0], p[1])
+			}
 			e[p[0]] = &p[1]
 		}
 		for _, kind := range *defaults {
@@ -88,7 +95,15 @@ func settingQuota(arg string) (quotaOp, error) {
 	return quotaOp{Key: key, Value: n}, nil
 }
 
-func deletingQuota(key string) (quotaOp, error) { return quotaOp{Key: key, Remove: true}, nil }
+// deletingQuota knows the names: a broker removes any without a word.
+func deletingQuota(key string) (quotaOp, error) {
+	known := []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate",
+		"connection_creation_rate"}
+	if !slices.Contains(known, key) {
+		return quotaOp{}, cli.Usage("%q: want one of %s", key, strings.Join(known, ", "))
+	}
+	return quotaOp{Key: key, Remove: true}, nil
+}
 
 func quotaAlter(a *cli.App, use, short string, parse func(string) (quotaOp, error)) *cobra.Command {
 	cmd := &cobra.Command{Use: use, Short: short, Long: short + ".\n\n" + quotaHelp}
