@@ -84,7 +84,8 @@ func (s *Source) readMetadata(root string) error {
 	s.Topics = slices.DeleteFunc(s.Topics, func(t Topic) bool {
 		gone := !t.ID.IsZero() && m.names[string(t.ID[:])] != t.Name
 		if gone {
-			s.Notes = append(s.Notes, fmt.Sprintf("the topic %s with id %s is left out: it was deleted", t.Name, t.ID))
+			s.Doubts = append(s.Doubts, fmt.Sprintf("the topic %s with id %s is left out: it was deleted, or the "+
+				"metadata log is stale or another cluster's", t.Name, t.ID))
 		}
 		return gone
 	})

@@ -91,7 +91,7 @@ func (c *Copy) partition(t *Topic, n int32) error {
 		l.Start = max(l.Start, names[0])
 	}
 	l.Start = min(l.Start, l.End)
-	if l.End < p.End && !c.Recover {
+	if l.End < p.End {
 		c.Doubts = append(c.Doubts, fmt.Sprintf("%s ends at offset %d, and Kafka had %d", p.Dir, l.End, p.End))
 	}
 	if l.End > 0 {

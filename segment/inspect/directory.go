@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -66,8 +67,9 @@ func (t *Tool) directory(dir string) error {
 	}
 	s.snapshots()
 	chosen := func(l *segment.LogInfo) bool { return string(l.Topic) == t.o.Topic }
-	if t.o.Topic != "" && !slices.ContainsFunc(s.logs, chosen) { // else a slip would find no damage
-		return fmt.Errorf("inspect: no checkpoint of %s has a partition of topic %s", dir, t.o.Topic)
+	named := slices.Contains(slices.Collect(maps.Values(t.names)), t.o.Topic)
+	if t.o.Topic != "" && !named && !slices.ContainsFunc(s.logs, chosen) { // else a slip would find no damage
+		return fmt.Errorf("inspect: %s has no files of topic %s", dir, t.o.Topic)
 	}
 	return nil
 }

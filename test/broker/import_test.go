@@ -263,8 +263,10 @@ func TestImport(t *testing.T) {
 // takenOver compares what a broker serves from dir with what Kafka served.
 func takenOver(t *testing.T, dir string, topics map[string]int32, want served) {
 	verified(t, dir)
-	if out, code := dumped(t, "--verify", "--topic", "plane", dir); code == 0 {
-		t.Errorf("a topic that is not there: %s", out)
+	for topic, want := range map[string]int{"plane": 1, "empty": 0} {
+		if out, code := dumped(t, "--verify", "--topic", topic, dir); code != want {
+			t.Errorf("dump of %s: %s", topic, out)
+		}
 	}
 	p := Start(t, dir, "--cores", "2")
 	servedBy(t, p.Addr, topics).same(t, want, "taken over")
@@ -375,7 +377,7 @@ func elsewhere(t *testing.T, source string) {
 	must(t, os.CopyFS(dir, os.DirFS(source)))
 	must(t, os.Rename(filepath.Join(dir, "__cluster_metadata-0"), filepath.Join(metadata, "__cluster_metadata-0")))
 	must(t, reidentify(filepath.Join(dir, "open-0")))
-	out, code := imported(t, dir, "--metadata-dir", metadata, "--data", filepath.Join(t.TempDir(), "data"))
+	out, code := imported(t, dir, "--force", "--metadata-dir", metadata, "--data", filepath.Join(t.TempDir(), "data"))
 	if code != 0 || !strings.Contains(out, "open with id AAAAAAAAAAAAAAAAAAAABQ is left out") {
 		t.Errorf("exit code %d: %s", code, out)
 	}

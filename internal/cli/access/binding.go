@@ -110,13 +110,20 @@ func (o *aclFlags) bindings() (list []binding, err error) {
 	return sorted(list), nil
 }
 
-var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
+var (
+	topicName   = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
+	javaAddress = regexp.MustCompile(`^((0|[1-9a-f][0-9a-f]*)(:|$)){8}$`) // of IPv6
+)
 
 // canMatch refuses what a broker would store, and never apply: a denial like that leaves the access open.
 func (o *aclFlags) canMatch(pattern kmsg.ACLResourcePatternType) error {
 	for _, host := range o.hosts {
-		if _, err := netip.ParseAddr(host); err != nil && host != "*" {
+		switch addr, err := netip.ParseAddr(host); {
+		case host == "*":
+		case err != nil:
 			return cli.Usage("--host %q: want one IP address, or *", host)
+		case host != addr.Unmap().String() && !javaAddress.MatchString(host): // they are compared as text
+			return cli.Usage("--host %q: write it as %s", host, addr.Unmap())
 		}
 	}
 	for _, topic := range o.topics {

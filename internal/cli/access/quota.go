@@ -58,9 +58,6 @@ func entityFlags(cmd *cobra.Command) func() (entity, error) {
 		}
 		e := entity{}
 		for _, p := range pairs {
-			if listed.MatchString(p[1]) {
-				return nil, cli.Usage("--name %s=%s: give each part a --name of its own, or a --default", p[0], p[1])
-			}
 			e[p[0]] = &p[1]
 		}
 		for _, kind := range *defaults {
@@ -117,6 +114,9 @@ func quotaAlter(a *cli.App, use, short string, parse func(string) (quotaOp, erro
 		}
 		entry := kmsg.AlterClientQuotasRequestEntry{Ops: make([]quotaOp, len(args))}
 		for kind, name := range e {
+			if name != nil && listed.MatchString(*name) && cmd.Name() == "set" { // one that is there can be deleted
+				return cli.Usage("--name %s=%s: give each part a --name of its own, or a --default", kind, *name)
+			}
 			entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind, Name: name})
 		}
 		for i, arg := range args {
