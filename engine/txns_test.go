@@ -8,11 +8,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/engine/admin"
 	"millrace/engine/replica"
 	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/protocol/batch"
 	"millrace/protocol/hot"
+	"millrace/raftmeta"
 	"millrace/segment/producer"
 )
 
@@ -404,5 +406,14 @@ func TestRefusedFirstBatchHoldsUpItsSenderAlone(t *testing.T) {
 	f.overtakes(0, "User:a", rq, true)
 	if head(1); !f.overtakes(1, "User:a", rq, false) || f.overtakes(1, "User:b", rq, false) {
 		t.Error(f)
+	}
+}
+
+// As in Kafka. A stale replica of it would forget what was decided.
+func TestTransactionsAreNeverElectedUncleanly(t *testing.T) {
+	r := newRig(t, 1)
+	newTxnClient(r, r.connect(0), "id", true)
+	if v, _ := r.quorum.Image().Topic(admin.TransactionsTopic).Configs.Get(raftmeta.UncleanElection); v != "false" {
+		t.Errorf("it is %q", v)
 	}
 }

@@ -141,6 +141,9 @@ func (k *Cluster) FirstUse(name string) (raftmeta.NewTopic, raftmeta.Item) {
 		if t.MinInSync > 0 && s.Replication > 1 {
 			s.Configs = append(s.Configs, raftmeta.Config{Name: raftmeta.MinInSync, Value: fmt.Sprint(t.MinInSync)})
 		}
+		if name == TransactionsTopic { // whatever the cluster's default: a lost decision would tear transactions
+			s.Configs = append(s.Configs, raftmeta.Config{Name: raftmeta.UncleanElection, Value: "false"})
+		}
 		if t.Whole {
 			s.Configs[0].Value = "delete"
 			s.Configs = append(s.Configs, raftmeta.Config{Name: "retention.ms", Value: "-1"})

@@ -34,7 +34,9 @@ const (
 )
 
 // leftOut are kinds of records that are not taken over, and are missed.
-var leftOut = map[uint64]string{11: "SCRAM users", 14: "quotas", 18: "ACLs"}
+var leftOut = map[uint64]string{
+	11: "SCRAM users", 14: "quotas", 18: "ACLs, without which allow.everyone.if.no.acl.found opens all",
+}
 
 // readMetadata takes configs and the next producer id from the newest snapshot of the metadata log, and from
 // what follows it.

@@ -55,6 +55,9 @@ func FromEnv(environ []string) []Variable {
 			}
 			continue
 		}
+		if unescaped, err := unescape(value); err == nil { // Kafka's image writes it into a file of properties
+			value = unescaped
+		}
 		plain = append(plain, Variable{env, respell(envName(rest)), value})
 	}
 	for _, list := range [][]Variable{cfg, plain} {

@@ -59,3 +59,10 @@ func TestServiceLinksAreNoSettings(t *testing.T) {
 		}
 	}
 }
+
+// An environment that works with Kafka's image has its backslashes doubled.
+func TestBackslashesOfVariables(t *testing.T) {
+	if got := FromEnv([]string{`KAFKA_SSL_PRINCIPAL_MAPPING_RULES=RULE:^CN=(\\w+)$/$1/`}); got[0].Value != `RULE:^CN=(\w+)$/$1/` {
+		t.Error(got)
+	}
+}

@@ -66,6 +66,9 @@ func (r *Resolver) PlanAlter(m *raftmeta.Image, res raftmeta.Resource, list []Al
 			return e, it
 		}
 		if removedTopic[a.Name] != "" && res.Type == raftmeta.ResourceTopic {
+			if it := dropped(a.Name, edit.Value); it.Code != protocol.None && edit.Op != raftmeta.OpDelete {
+				return e, it
+			}
 			continue
 		}
 		switch edit.Op {

@@ -22,10 +22,22 @@ func bad(code protocol.Code, message string) raftmeta.Item {
 // sorted makes the first refusal the same every time.
 func sorted(values map[string]string) []string { return slices.Sorted(maps.Keys(values)) }
 
+// dropped judges a config that older Kafkas had. One bounded timestamps: records with wrong ones would be taken, and
+// be deleted at once.
+func dropped(name, value string) raftmeta.Item {
+	if name == "message.timestamp.difference.max.ms" && strings.TrimSpace(value) != "9223372036854775807" {
+		return bad(protocol.InvalidConfig, "Unknown topic config name: "+name+": "+removedTopic[name])
+	}
+	return raftmeta.Item{}
+}
+
 // ValidateTopic judges the overrides of a topic, all of them together.
 func ValidateTopic(values map[string]string) raftmeta.Item {
 	for _, name := range sorted(values) {
 		if removedTopic[name] != "" {
+			if it := dropped(name, values[name]); it.Code != protocol.None {
+				return it
+			}
 			continue
 		}
 		d := Topic(name)

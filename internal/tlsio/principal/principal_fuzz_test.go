@@ -91,3 +91,10 @@ func FuzzRules(f *testing.F) {
 		}
 	})
 }
+
+func TestLowerCaseMakesNoTwoNamesOne(t *testing.T) {
+	rules, _ := ParseRules("RULE:^CN=(.*)$/$1/L")
+	if got, _ := rules.Map("CN=admİn"); got != "admi\u0307n" {
+		t.Errorf("%q", got)
+	}
+}

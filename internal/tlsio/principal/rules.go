@@ -103,7 +103,7 @@ func (r *rule) apply(dn string) string {
 	}
 	switch r.letters {
 	case "L":
-		return strings.ToLower(name)
+		return strings.ToLower(strings.ReplaceAll(name, "İ", "i\u0307")) // as Java: else admİn would be admin
 	case "U":
 		return strings.ToUpper(name)
 	}
