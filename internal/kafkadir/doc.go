@@ -5,7 +5,8 @@
 //
 // Data in: a directory that Kafka stopped cleanly. It is only read. Data out: a data
 // directory with copies of its segments, side files made from them, and a checkpoint that
-// describes them; and what the cluster has to know: topics, their ids and configs.
+// describes them; and what the cluster has to know: topics and their ids, configs, and why records may be
+// lost all the same.
 //
 // Invariants:
 //
