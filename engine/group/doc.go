@@ -60,8 +60,8 @@
 //	I9  A consumer group has one batch on its way at most; what is not stored is undone.
 //	I10 A classic group that is stored with members but no leader is in a rebalance, which a load begins anew.
 //	I11 A static member is told its id when that is durable: a coordinator that knew an older one would fence it.
-//	I12 While the deletion of a group is undecided no other group takes its name.
 //	    Only a group that is too large for a record goes on without.
+//	I12 While the deletion of a group is undecided no other group takes its name.
 //
 // Records have Kafka's own schemas, in the versions that 4.3 writes: OffsetCommitKey 1
 // with OffsetCommitValue 4 (1 if the client gave a retention time), GroupMetadataKey 2

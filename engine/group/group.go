@@ -35,7 +35,7 @@ type group struct {
 	protocolType string // "": none, offsets only
 	protocol     *string
 	generation   int32
-	blankRecord  bool   // the log may have a record of it that says neither of these
+	blankRecord  bool   // the log may have a record of it, though it has no type or generation
 	assigned     int32  // the last generation whose assignment was sent to the log
 	rebalances   uint64 // begun while this process coordinates the group
 	leader       string // "": none

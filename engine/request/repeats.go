@@ -37,7 +37,8 @@ func repeatsPartitions[T, P any, K comparable](topics []T, of func(T) (K, []P), 
 
 func itself[T any](v T) T { return v }
 
-// repetitive says whether a request asks for the same description again and again.
+// repetitive says whether a request asks for the same description again and again, or so names a partition of
+// which each entry goes through all segments, or all records in flight.
 func repetitive(req kmsg.Request) bool {
 	switch r := req.(type) {
 	case *kmsg.DescribeConfigsRequest:
@@ -67,13 +68,6 @@ func repetitive(req kmsg.Request) bool {
 		return repeatsPartitions(r.Topics, func(t kmsg.OffsetForLeaderEpochRequestTopic) (string, []asked) {
 			return t.Topic, t.Partitions
 		}, func(p asked) int32 { return p.Partition })
-	}
-	return changesRepeatedly(req)
-}
-
-// changesRepeatedly is the same for requests of which each entry goes through all that its partition has.
-func changesRepeatedly(req kmsg.Request) bool {
-	switch r := req.(type) {
 	case *kmsg.DeleteRecordsRequest:
 		type asked = kmsg.DeleteRecordsRequestTopicPartition
 		return repeatsPartitions(r.Topics, func(t kmsg.DeleteRecordsRequestTopic) (string, []asked) {

@@ -80,7 +80,7 @@ const (
 // the largest: who invents partitions does not keep narrow ones out.
 func (s *Sessions) Excess(n *Session) *Session {
 	switch {
-	case !n.over && len(n.Touched) > mostPartitions:
+	case len(n.Touched) > mostPartitions:
 		return n
 	case s.touched <= mostTogether:
 		return nil

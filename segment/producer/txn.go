@@ -97,8 +97,8 @@ func (s *State) expireGuards(now, afterMillis int64) {
 	}
 }
 
-// Unguard gives a guard back that the coordinator has refused for good. Nothing else would until it expires, and
-// such ids would take the places of all others. After other refusals it stays, for the order of what is sent again.
+// Unguard gives a guard back after a refusal. Nothing else would until it expires, and such ids would take the places
+// of all others. A known producer's batches with sequences keep theirs, for the order of what is sent again.
 func (s *State) Unguard(pid int64, token Guard) {
 	switch g := s.guards[pid]; {
 	case g.token != token&^guardAnew:
