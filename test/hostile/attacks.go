@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/internal/sched"
 	"millrace/protocol"
 	"millrace/protocol/batch"
 	"millrace/test/wire"
@@ -52,12 +53,15 @@ var blows atomic.Int64
 // addresses is how many attackers have.
 const addresses = 20
 
-// swarm has n attackers strike again and again.
+// swarm has n attackers strike again and again. They yield after each strike: Linux lets even an idle-class thread
+// that has got the processor keep it until the next tick, and an honest client would wait behind it for milliseconds
+// that no broker has a part in.
 func swarm(ctx context.Context, n int, strike func(from int)) {
 	for i := range n {
 		go func() {
 			for {
 				strike(1 + i%addresses)
+				sched.Yield()
 			}
 		}()
 	}
