@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -61,13 +62,40 @@ func (s settings) reach(setting string, m jaas.Module) (r oauth.Reach, err error
 		}
 		r.Networks = append(r.Networks, network)
 	}
-	if file := m.Options["ssl.truststore.location"]; file != "" {
-		text, err := os.ReadFile(string(file))
-		if r.Roots = x509.NewCertPool(); err != nil || !r.Roots.AppendCertsFromPEM(text) {
-			return r, s.refuse(setting, "its ssl.truststore.location is no readable file of PEM certificates")
-		}
+	file, text := string(m.Options["ssl.truststore.location"]), string(m.Options["ssl.truststore.certificates"])
+	if file == "" && text == "" {
+		r.Roots = systemRoots
+		return r, nil
+	}
+	r.Roots = func() (*x509.CertPool, error) { return namedRoots(file, text) }
+	if _, err := r.Roots(); err != nil {
+		return r, s.refuse(setting, "%v", err)
 	}
 	return r, nil
+}
+
+// systemRoots fails where there are none, as in an image that has only the binary.
+func systemRoots() (*x509.CertPool, error) {
+	roots, err := x509.SystemCertPool()
+	if err == nil && roots.Equal(x509.NewCertPool()) {
+		err = errors.New("this system trusts no authority: mount a bundle at /etc/ssl/certs/ca-certificates.crt, " +
+			"or give the login module an ssl.truststore.location")
+	}
+	return roots, err
+}
+
+// namedRoots are those of a PEM file and of PEM text; either may be "".
+func namedRoots(file, text string) (*x509.CertPool, error) {
+	roots := x509.NewCertPool()
+	if text != "" && !roots.AppendCertsFromPEM([]byte(text)) {
+		return nil, errors.New("its ssl.truststore.certificates are no PEM certificates")
+	}
+	if file != "" {
+		if pem, err := os.ReadFile(file); err != nil || !roots.AppendCertsFromPEM(pem) {
+			return nil, errors.New("its ssl.truststore.location is no readable file of PEM certificates")
+		}
+	}
+	return roots, nil
 }
 
 // fetchKeys gets the keys of all issuers, and keeps them fresh for as long as the process runs.

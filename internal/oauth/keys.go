@@ -59,7 +59,7 @@ func (k *Keys) doubt() {
 
 func (k *Keys) refresh(ctx context.Context, log *slog.Logger) {
 	every, rest := k.Refresh, min(k.Refresh, time.Minute) // what anybody can make us do, we do seldom
-	if k.Source.client == nil {
+	if k.Source.isFile() {
 		every, rest = min(every, 10*time.Second), min(rest, time.Second)
 	}
 	for tick := time.Tick(every); ; {

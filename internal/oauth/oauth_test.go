@@ -152,6 +152,8 @@ type provider struct {
 	*httptest.Server
 	keys  atomic.Value
 	asked atomic.Int32
+
+	distrusted atomic.Bool
 }
 
 func newProvider(t *testing.T) *provider {
@@ -167,10 +169,28 @@ func newProvider(t *testing.T) *provider {
 	return p
 }
 
+func (p *provider) roots() (*x509.CertPool, error) {
+	roots := x509.NewCertPool()
+	if !p.distrusted.Load() {
+		roots.AddCert(p.Certificate())
+	}
+	return roots, nil
+}
+
+func TestAuthoritiesAreReadAtEachFetch(t *testing.T) {
+	p := newProvider(t)
+	source := must(NewSource(p.URL, Reach{Networks: loopback, Roots: p.roots}))
+	for _, distrusted := range []bool{true, false, true} {
+		p.distrusted.Store(distrusted)
+		if _, err := source.read(t.Context()); (err != nil) != distrusted {
+			t.Errorf("distrusted: %t, and %v", distrusted, err)
+		}
+	}
+}
+
 func (p *provider) start(t *testing.T, url string, networks []netip.Prefix, every time.Duration) (*Verifier, error) {
-	v, roots := verifier(issuer.JWKS()), x509.NewCertPool()
-	roots.AddCert(p.Certificate())
-	source, err := NewSource(url, Reach{Networks: networks, Roots: roots})
+	v := verifier(issuer.JWKS())
+	source, err := NewSource(url, Reach{Networks: networks, Roots: p.roots})
 	if err != nil {
 		return nil, err
 	}

@@ -34,15 +34,15 @@ var (
 
 // Reach is where keys may come from.
 type Reach struct {
-	Networks []netip.Prefix // beside public addresses
-	Roots    *x509.CertPool // nil: the system's
-	HTTP     bool           // also without TLS
+	Networks []netip.Prefix                 // beside public addresses
+	Roots    func() (*x509.CertPool, error) // asked at each fetch over HTTPS, for authorities are replaced
+	HTTP     bool                           // also without TLS
 }
 
 // Source is the place of a JWKS.
 type Source struct {
-	url    *url.URL
-	client *http.Client // nil: a file
+	url   *url.URL
+	reach Reach
 }
 
 // NewSource checks a URL; errors do not repeat it. Fetches take no proxy and follow no redirect.
@@ -56,15 +56,26 @@ func NewSource(text string, r Reach) (*Source, error) {
 	case u.Host == "" || u.Scheme != "https" && (u.Scheme != "http" || !r.HTTP):
 		return nil, errors.New("want https://HOST/PATH or file:///PATH; http:// needs allow.insecure=true")
 	}
-	return &Source{u, &http.Client{
+	return &Source{u, r}, nil
+}
+
+// client is for one fetch.
+func (s *Source) client() (_ *http.Client, err error) {
+	var trust tls.Config
+	if s.url.Scheme == "https" {
+		trust.RootCAs, err = s.reach.Roots()
+	}
+	return &http.Client{
 		Timeout:       sourceTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
-			DialContext: (&net.Dialer{Control: r.allow}).DialContext, TLSClientConfig: &tls.Config{RootCAs: r.Roots},
+			DialContext: (&net.Dialer{Control: s.reach.allow}).DialContext, TLSClientConfig: &trust,
 			TLSHandshakeTimeout: sourceTimeout, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10,
 		},
-	}}, nil
+	}, err
 }
+
+func (s *Source) isFile() bool { return s.url.Scheme == "file" }
 
 // String leaves out the query, where a key of an API may be.
 func (s *Source) String() string { return s.url.Scheme + "://" + s.url.Host + s.url.Path }
@@ -105,11 +116,15 @@ func (s *Source) read(ctx context.Context) ([]byte, error) {
 }
 
 func (s *Source) open(ctx context.Context) (io.ReadCloser, error) {
-	if s.client == nil {
+	if s.isFile() {
 		return os.Open(s.url.Path)
 	}
+	client, err := s.client()
+	if err != nil {
+		return nil, err
+	}
 	req := &http.Request{URL: s.url, Header: http.Header{"Accept": {"application/jwk-set+json, application/json"}}}
-	resp, err := s.client.Do(req.WithContext(ctx))
+	resp, err := client.Do(req.WithContext(ctx))
 	switch cause := errors.Unwrap(err); { // without the URL
 	case errors.Is(cause, errInternal):
 		return nil, cause
