@@ -242,6 +242,25 @@ func TestSessionsEnd(t *testing.T) {
 	}
 }
 
+// A login waits behind a Produce. To close the connection meanwhile would lose an answer, and have records sent twice.
+func TestSessionsOutlastASlowProduce(t *testing.T) {
+	r := newSASLRig(t)
+	fd, produce := r.alice(r.guest("a")), produceRequest("t", 0, records(1, "v"))
+	r.pass(59)
+	r.held, produce.TimeoutMillis = true, 30_000
+	r.write(fd, pipeline(produce))
+	if r.pass(15); r.ends[fd].shut {
+		t.Fatal("closed while its request waits")
+	}
+	r.release()
+	if resp := r.answer(fd, produce).(*kmsg.ProduceResponse); resp.Topics[0].Partitions[0].ErrorCode != 0 {
+		t.Errorf("%+v", resp)
+	}
+	if r.pass(11); !r.ends[fd].shut {
+		t.Error("it stays without a login")
+	}
+}
+
 func TestDeletedUsers(t *testing.T) {
 	r := newSASLRig(t)
 	fd, racing := r.alice(r.guest("a")), r.guest("a")

@@ -84,10 +84,10 @@ func (s *Set) overdue(cn *Conn) {
 	}
 }
 
-// heldUp says whether a client cannot log in again because it waits for us, or for its group.
+// heldUp says whether a client cannot log in again because it waits for us, for replicas, or for its group.
 func (cn *Conn) heldUp() bool {
 	for key, rq := range cn.Requests() {
-		if !rq.Ready && (key == protocol.JoinGroup || key == protocol.SyncGroup) {
+		if !rq.Ready && (key == protocol.Produce || key == protocol.JoinGroup || key == protocol.SyncGroup) {
 			return true
 		}
 	}
