@@ -15,17 +15,20 @@ import (
 func alarms(v *status.Overview, c *Census, cores []status.Core) (all []status.Alarm) {
 	const makeRoom = "Shorten the retention of the largest topics, delete some, or grow the disk."
 	b, critical := &c.Broker, true
-	when := func(is bool, what, do string) {
-		if is {
-			all = append(all, status.Alarm{Critical: critical, What: what, Do: do})
+	about := func(of status.Scope) func(is bool, what, do string) {
+		return func(is bool, what, do string) {
+			if is {
+				all = append(all, status.Alarm{Critical: critical, What: what, Do: do, Of: of})
+			}
 		}
 	}
+	when, ofAll := about(status.OfBroker), about(status.OfCluster)
 	when(slices.ContainsFunc(cores, func(k status.Core) bool { return k.Waits }),
 		"Storage waits for room, or for a disk that hangs; producers are stopped once the journal is full.",
 		"/readyz says which. "+makeRoom)
-	when(b.Cluster.Leader < 0, "The metadata quorum has no leader: nothing can be changed or fail over.",
+	ofAll(b.Cluster.Leader < 0, "The metadata quorum has no leader: nothing can be changed or fail over.",
 		"Start a majority of the voters.")
-	when(v.Offline > 0, fmt.Sprintf("Partitions without a leader: %d.", v.Offline),
+	ofAll(v.Offline > 0, fmt.Sprintf("Partitions without a leader: %d.", v.Offline),
 		"Start the brokers that have their replicas: millrace cluster status shows which are fenced.")
 	when(b.OfflineLogs > 0, fmt.Sprintf("Partitions set aside because of their files: %d.", b.OfflineLogs),
 		"/readyz names them, and millrace dump --verify shows the damage.")
@@ -36,12 +39,12 @@ func alarms(v *status.Overview, c *Census, cores []status.Core) (all []status.Al
 	when(v.Disk.Share() > 0.9, fmt.Sprintf("The disk is %.0f %% full.", 100*v.Disk.Share()), makeRoom)
 	when(v.DiskDaysLeft >= 0 && v.DiskDaysLeft < 2,
 		fmt.Sprintf("At the present rate the disk is full in %.1f hours.", 24*v.DiskDaysLeft), makeRoom)
-	when(b.Cluster.Fenced > 0, fmt.Sprintf("Brokers that are down or cut off: %d.", b.Cluster.Fenced),
+	ofAll(b.Cluster.Fenced > 0, fmt.Sprintf("Brokers that are down or cut off: %d.", b.Cluster.Fenced),
 		"Start them; drain and unregister one that is gone for good.")
 	off := max(b.Cluster.ClockAhead, -b.Cluster.ClockAhead)
 	when(off > clock.Slack, fmt.Sprintf("This broker's clock differs by %v from those of most others.",
 		clock.Millis(off).Round(time.Second)), "Check the time service of all hosts: timestamps go by it.")
-	when(v.UnderReplicated > 0, fmt.Sprintf("Under-replicated partitions: %d.", v.UnderReplicated),
+	ofAll(v.UnderReplicated > 0, fmt.Sprintf("Under-replicated partitions: %d.", v.UnderReplicated),
 		"Stop no further broker until their replicas have caught up.")
 	when(slices.ContainsFunc(v.Cores, func(k status.CoreLoad) bool { return k.Busy > 0.9 }), "A core is saturated.",
 		"Move its busiest partitions to another (millrace cluster move), or have producers send larger batches.")
@@ -55,16 +58,23 @@ func alarms(v *status.Overview, c *Census, cores []status.Core) (all []status.Al
 				kind, t.Listener, t.Expires[kind].Format(time.DateOnly)), "Replace its file: that takes no restart.")
 		}
 	}
-	live := slices.DeleteFunc(slices.Clone(c.Groups), func(g status.GroupLag) bool { return g.Members == 0 })
-	for _, g := range live[:min(len(live), 3)] { // abandoned ones are furthest behind
-		when(g.LagSeconds > 300, fmt.Sprintf("Group %.80q is %.0f minutes behind.", g.Name,
-			g.LagSeconds/60), "millrace group explain says why.")
-	}
+	all = append(all, LagAlarms(c.Groups)...)
 	for _, r := range v.Refusals {
 		when(r.Error == protocol.MessageTooLarge.String() && v.Now.At.Sub(time.UnixMilli(r.Last)) < 5*time.Minute,
 			fmt.Sprintf("Client %q at %s sends batches that are too large for %s: up to %d bytes.",
 				r.Client, r.Host, r.Topic, r.Bytes),
 			"Have it send smaller ones, or raise max.message.bytes of the topic.")
+	}
+	return all
+}
+
+// LagAlarms are those of groups, which are given the worst first.
+func LagAlarms(groups []status.GroupLag) (all []status.Alarm) {
+	for _, g := range groups {
+		if g.Members > 0 && g.LagSeconds > 300 && len(all) < 3 { // abandoned ones are furthest behind
+			all = append(all, status.Alarm{Of: status.OfGroup, Do: "millrace group explain says why.",
+				What: fmt.Sprintf("Group %.80q is %.0f minutes behind.", g.Name, g.LagSeconds/60)})
+		}
 	}
 	return all
 }

@@ -12,6 +12,7 @@
 //	I1  Answers are bounded: each family of series (groups, their partitions, topics,
 //	    partitions) stops at Options.MaxSeries, and what is left out is counted.
 //	I2  Nothing here touches a core's data: a Snapshot is a copy.
-//	I3  One snapshot is taken at a time and shared by those who ask meanwhile.
+//	I3  One snapshot is taken at a time and shared by those who ask meanwhile. Those who want a
+//	    group explained need one each, and take turns.
 //	I4  Only the probes are served without asking the gate (admin/access).
 package admin

@@ -3,6 +3,7 @@ package admin
 import (
 	"errors"
 	"net/http"
+	"time"
 
 	"millrace/internal/admin/status"
 )
@@ -12,9 +13,19 @@ type Explainer interface {
 	Explain(group string) (*status.GroupState, error)
 }
 
+// explain serves one request at a time, and then leaves the cores alone for as long: each takes a snapshot (I3).
 func explain(e Explainer) http.HandlerFunc {
+	turn := make(chan struct{}, 1)
 	return func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case turn <- struct{}{}:
+		case <-r.Context().Done():
+			answer(w, http.StatusServiceUnavailable, refusal{r.Context().Err().Error()})
+			return
+		}
+		began := time.Now()
 		s, err := e.Explain(r.PathValue("group"))
+		time.AfterFunc(time.Since(began), func() { <-turn })
 		switch {
 		case errors.Is(err, ErrNotThere):
 			answer(w, http.StatusNotFound, refusal{err.Error()})

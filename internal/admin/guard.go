@@ -19,7 +19,7 @@ func guard(g *access.Gate, api, console http.Handler) http.Handler {
 		path, need := r.URL.Path, access.Admin
 		switch {
 		case isProbe(path):
-			if g.Who(r).Role == access.None {
+			if !g.Allows(r, access.Figures) {
 				w = terse{w}
 			}
 			api.ServeHTTP(w, r)

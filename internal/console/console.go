@@ -169,7 +169,7 @@ type visit struct {
 	// What a stream keeps from one event to the next.
 	scan    *browse.Scan
 	worst   []status.GroupLag
-	alarms  []status.Alarm // of other brokers
+	alarms  []status.Alarm // of groups, and of other brokers
 	worstAt time.Time
 }
 

@@ -29,6 +29,10 @@ func TestPeersAreHeldToTheRulesHere(t *testing.T) {
 			t.Error(what)
 		}
 	}
+	scraper := access.Caller{Principal: "Token:scraper", Role: access.Read}
+	if _, err := c.answer(question{What: "kafka", Name: forMessages, Caller: scraper}); err == nil {
+		t.Error("a token that only reads figures here gets messages")
+	}
 }
 
 func TestLogLines(t *testing.T) {

@@ -48,7 +48,7 @@ func (v *visit) read(most int) (err error) {
 			v.c.Gate.Record(v.c.Gate.Who(v.r), v.r, s.Topic, nil)
 		}
 	}
-	busy := v.c.scans.with(v.ctx, func() { err = v.scan.Run(v.ctx, v.kafka()) })
+	busy := v.c.scans.with(v.ctx, func() { err = v.scan.Run(v.ctx, v.kafka(forMessages)) })
 	return cmp.Or(busy, err)
 }
 
@@ -77,7 +77,7 @@ func messages(v *visit) {
 	switch n := len(s.Records); {
 	case from == "" && !v.Live:
 		b.Links = append(b.Links, link{Text: "Live tail", To: v.with("tail", 1)})
-	case from != "" && s.Partition >= 0 && (n == shownMost || s.Stopped != ""):
+	case from != "" && s.Partition >= 0 && s.Next() > 0 && (n == shownMost || s.Stopped != ""):
 		b.Links = append(b.Links, link{Text: "Next", To: v.with("from", s.Next())})
 	}
 	if from != "" {
@@ -126,12 +126,15 @@ func (v *visit) download(w http.ResponseWriter) {
 		most, ending = 1, ".bin"
 	}
 	err := v.read(most)
+	status := http.StatusNotFound
 	if err == nil && most == 1 &&
 		(len(v.scan.Records) == 0 || fmt.Sprint(v.scan.Records[0].Offset) != v.query.Get("from")) {
-		err = errors.New("that record is gone")
+		if err = errors.New("that record is gone"); v.scan.Stopped != "" {
+			err, status = errors.New(v.scan.Stopped), http.StatusServiceUnavailable
+		}
 	}
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusNotFound)
+		http.Error(w, err.Error(), status)
 		return
 	}
 	if most > 1 && (v.scan.Stopped != "" || len(v.scan.Records) == most) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/internal/admin"
 	"millrace/internal/admin/status"
 )
 
@@ -18,12 +19,16 @@ func overview(v *visit) {
 		return
 	}
 	v.Lead = fmt.Sprintf("Broker %d of cluster %s · %s · %s", o.NodeID, o.ClusterID, o.Version, o.IO)
+	alarms := o.Alarms
 	if o.Brokers <= 1 {
 		v.worst = o.Groups
-	} else if time.Since(v.worstAt) > 10*tick {
-		v.worst, v.alarms, v.worstAt = status.Lagging(v.allGroups(), 10), v.otherAlarms(o), time.Now()
+	} else {
+		if time.Since(v.worstAt) > 10*tick {
+			v.survey(o)
+		}
+		alarms = append(slices.DeleteFunc(slices.Clone(alarms), ofGroup), v.alarms...)
 	}
-	state := v.add(&block{Bare: true, Alarms: slices.Concat(o.Alarms, v.alarms), Tiles: tiles(o)})
+	state := v.add(&block{Bare: true, Alarms: alarms, Tiles: tiles(o)})
 	if len(state.Alarms) == 0 {
 		state.Text = []string{"Nothing needs attention. Up for " + lasting(o.UptimeSeconds) + "."}
 	}
@@ -52,17 +57,30 @@ func overview(v *visit) {
 		"Client", "Address", "Topic", "Error", "Largest", "Times", "Last")
 }
 
-// otherAlarms are those that only other brokers have.
-func (v *visit) otherAlarms(own *status.Overview) (all []status.Alarm) {
-	for _, o := range askAll[*status.Overview](v, "overview") {
+func ofGroup(a status.Alarm) bool { return a.Of == status.OfGroup }
+
+// survey asks all brokers for groups and alarms. Who does not answer is an alarm, too, so that it stays on a live page
+// for as long as what the others have said.
+func (v *visit) survey(own *status.Overview) {
+	shown := len(v.Blocks)
+	groups, overviews := v.allGroups(), askAll[*status.Overview](v, "overview")
+	v.worst, v.alarms, v.worstAt = status.Lagging(groups, 10), admin.LagAlarms(groups), time.Now()
+	for _, failure := range v.Blocks[shown:] {
+		a := status.Alarm{What: "Figures are missing: " + failure.Error + ".", Do: "Look at that broker's own console."}
+		if !slices.Contains(v.alarms, a) {
+			v.alarms = append(v.alarms, a)
+		}
+	}
+	v.Blocks = v.Blocks[:shown]
+	for _, o := range overviews {
 		for _, a := range o.Alarms {
-			if o.NodeID != own.NodeID && !slices.Contains(own.Alarms, a) {
+			known := a.Of == status.OfCluster && slices.Contains(own.Alarms, a)
+			if o.NodeID != own.NodeID && !known && !ofGroup(a) {
 				a.What = fmt.Sprintf("Broker %d: %s", o.NodeID, a.What)
-				all = append(all, a)
+				v.alarms = append(v.alarms, a)
 			}
 		}
 	}
-	return all
 }
 
 func tiles(o *status.Overview) []tile {

@@ -150,7 +150,7 @@ func (v *visit) command(args []string, show func(any, []cli.Shown)) bool {
 }
 
 func (v *visit) cli(input string, out io.Writer, show func(any, []cli.Shown)) *cli.Embedded {
-	return &cli.Embedded{Client: v.kafka(), Admin: v.c.API, More: access.Of, In: strings.NewReader(input), Out: out,
+	return &cli.Embedded{Client: v.kafka(""), Admin: v.c.API, More: access.Of, In: strings.NewReader(input), Out: out,
 		Show: show}
 }
 

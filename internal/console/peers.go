@@ -32,6 +32,9 @@ type reply[T any] struct {
 
 const frameMax = 32 << 20
 
+// forMessages is the Name of a question for a Kafka connection over which records will be read.
+const forMessages = "messages"
+
 func writeFrame(w io.Writer, v any) error {
 	b, err := json.Marshal(v)
 	if err == nil {
@@ -69,7 +72,8 @@ func (c *Console) answer(q question) (any, error) {
 		return q.Offsets, c.Broker.Lags(q.Offsets)
 	case q.What == "explain":
 		return c.Broker.Explain(q.Name)
-	case q.What == "kafka" && role >= access.Read: // I1
+	case q.What == "kafka" && q.Name == forMessages && role < c.reader(): // I1
+	case q.What == "kafka" && role >= access.Read:
 		return c.Broker.Connect(q.Caller.Principal, q.Caller.Host)
 	case q.What == "log" && role == access.Admin:
 		return c.lines(q.Name == "audit"), nil
@@ -148,8 +152,8 @@ func askAll[T any](v *visit, what string) (all []T) {
 // address is where brokers tell an internal session that they are (engine/admin).
 const address = "node-%d:9092"
 
-// kafka has a client reach the cluster in the caller's name, without any listener.
-func (v *visit) kafka() []kgo.Opt {
+// kafka has a client reach the cluster in the caller's name, without any listener. purpose is "" or forMessages.
+func (v *visit) kafka(purpose string) []kgo.Opt {
 	return []kgo.Opt{
 		kgo.SeedBrokers(fmt.Sprintf(address, v.c.Node)), kgo.ClientID("millrace-console"), kgo.DisableClientMetrics(),
 		kgo.Dialer(func(_ context.Context, _, to string) (net.Conn, error) {
@@ -157,7 +161,7 @@ func (v *visit) kafka() []kgo.Opt {
 			if _, err := fmt.Sscanf(to, address, &node); err != nil {
 				return nil, fmt.Errorf("console: %s is no broker", to)
 			}
-			return ask[net.Conn](v, node, question{What: "kafka"})
+			return ask[net.Conn](v, node, question{What: "kafka", Name: purpose})
 		}),
 	}
 }

@@ -191,6 +191,8 @@ func TestOtherSites(t *testing.T) {
 	b := broker.Start(t, "", set("admin.hosts=broker.example")...)
 	v := visitor{t: t, base: "http://" + b.Admin}
 	v.with("Host", "rebound.example:9644").all(403, figures, details, contents, changes)
+	v.with("Host", "rebound.example:9644").want(200, "GET /readyz", "!ok") // its reasons name topics and files
+	v.want(200, "GET /readyz", "ok")
 	v.with("Origin", "http://evil.example").all(403, changes[:3])
 	v.with("Sec-Fetch-Site", "same-site").all(403, changes[:3])
 	v.with("Sec-Fetch-Site", "cross-site").all(403, contents)

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"bufio"
 	"fmt"
 	"net/url"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/bench/brokers"
 	"millrace/test/broker"
 )
 
@@ -87,7 +89,29 @@ func TestBrowsingIsBounded(t *testing.T) {
 		must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, size<<20)}).FirstErr())
 	}
 	v.want(200, "GET /topic/messages?name=t&from=start&q=x", "A limit of bytes or time", "!of 6 looked")
+	must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("the newest x")}).FirstErr())
+	v.want(200, "GET /topic/messages?name=t&q=x", "A limit of bytes or time", "the newest x")
+	v.want(200, "GET /topic/messages?name=t", "the newest x")
 	if page := v.want(200, "GET /topic/messages?name=t&from=6", "12.6 MB"); len(page) > 64<<10 {
 		t.Errorf("a page of %d bytes", len(page))
+	}
+}
+
+// A broker whose figures are missing must not look like one without trouble, at any tick of a live page.
+func TestSilentPeerStaysAnAlarm(t *testing.T) {
+	c := (&brokers.Cluster{Program: broker.Binary(t), Dir: t.TempDir()}).Add(3)
+	t.Cleanup(c.Close)
+	c.Nodes[2].Args = set("console.enable=false")
+	must(t, c.Start(t.Context()))
+	resp := visitor{t: t, base: "http://" + c.Nodes[0].Admin}.with("Accept", "text/event-stream").open("GET /")
+	defer resp.Body.Close()
+	events := bufio.NewReader(resp.Body)
+	for range 2 {
+		event, err := events.ReadString('\n')
+		must(t, err)
+		if !strings.Contains(event, "Figures are missing: broker 3") || strings.Contains(event, "Nothing needs") {
+			t.Errorf("%.1000s", event)
+		}
+		_, _ = events.ReadString('\n')
 	}
 }

@@ -172,6 +172,9 @@ func (g *Gate) Check(w http.ResponseWriter, r *http.Request, need Role) *Refusal
 	return no
 }
 
+// Allows is Check for what is served either way, more or less: nothing is audited.
+func (g *Gate) Allows(r *http.Request, need Role) bool { return g.judge(r, need) == nil }
+
 func (g *Gate) judge(r *http.Request, need Role) *Refusal {
 	changes := r.Method != http.MethodGet && r.Method != http.MethodHead
 	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))

@@ -109,7 +109,19 @@ type Alarm struct {
 	Critical bool   `json:"critical"`
 	What     string `json:"what"`
 	Do       string `json:"do"`
+	Of       Scope  `json:"of"`
 }
+
+// Scope is what an alarm is about.
+type Scope string
+
+// The scopes. All brokers have the alarms of the cluster; those of a group its coordinator has, as far as it has
+// replicas of the group's partitions.
+const (
+	OfBroker  Scope = "broker"
+	OfCluster Scope = "cluster"
+	OfGroup   Scope = "group"
+)
 
 // Sample is where one request spent its time.
 type Sample struct {

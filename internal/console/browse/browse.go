@@ -48,7 +48,14 @@ type Scan struct {
 	kept, left int
 }
 
-// Next is the offset behind what was read of Partition.
+// pass is the reading of one partition.
+type pass struct {
+	cli.Span       // From: records below are not wanted. End: nor batches from there on
+	wanted   int   // so many more records
+	lowest   int64 // offset of the batches that were read
+}
+
+// Next is the offset behind what was read of Partition; 0: nothing was.
 func (s *Scan) Next() int64 { return s.next[int32(s.Partition)] }
 
 // Run reads through a client with these options. Another run adds what has come since.
@@ -63,12 +70,14 @@ func (s *Scan) Run(ctx context.Context, client []kgo.Opt) error {
 	}
 	defer cl.Close()
 	spans, err := cli.Spans(ctx, cl, s.Topic, s.Partition, cmp.Or(s.From, "start"))
+	shrunk := func(p cli.Span) bool { return p.Leader >= 0 && p.End < s.next[p.Partition] }
+	if s.next == nil || err != nil || slices.ContainsFunc(spans, shrunk) { // it may be another topic of that name
+		s.next, s.Records, s.kept = make(map[int32]int64), nil, 0
+	}
 	if err != nil {
 		return err
 	}
-	if s.left, s.Stopped = bytesMax, ""; s.next == nil {
-		s.next = make(map[int32]int64)
-	}
+	s.left, s.Stopped = bytesMax, ""
 	spans = slices.DeleteFunc(spans, func(p cli.Span) bool {
 		return p.Leader >= 0 && max(p.From, s.next[p.Partition]) >= p.End
 	})
@@ -81,7 +90,7 @@ func (s *Scan) Run(ctx context.Context, client []kgo.Opt) error {
 		} else if first = p.End - 2*int64(s.Most); s.From == "" && s.Match == nil && first > p.From {
 			p.From, older = first, true // every other one may be a transaction's marker
 		}
-		err := s.partition(ctx, cl, p)
+		err := s.partition(ctx, cl, p, len(spans))
 		if s.left <= 0 || ctx.Err() != nil {
 			s.Stopped = fmt.Sprintf("A limit of bytes or time ended the search after %d of %d partitions: "+
 				"choose a partition, or where to begin.", i, len(spans))
@@ -101,40 +110,62 @@ func (s *Scan) Run(ctx context.Context, client []kgo.Opt) error {
 	return nil
 }
 
-func (s *Scan) partition(ctx context.Context, cl *kgo.Client, p cli.Span) error {
-	if p.Leader < 0 {
+// partition reads one of so many. The newest are read backwards, in steps that grow, so that a limit leaves out older
+// ones. With many partitions a step costs more than its bytes, and the first is longer.
+func (s *Scan) partition(ctx context.Context, cl *kgo.Client, span cli.Span, among int) error {
+	if span.Leader < 0 {
 		return kerr.LeaderNotAvailable
 	}
-	wanted := s.Most
-	for piece := int32(32 << 10); p.From < p.End && wanted > 0 && s.left > 0; piece = min(2*piece, 1<<20) {
-		data, err := fetch(ctx, cl.Broker(int(p.Leader)), s.Topic, p, piece)
+	p := &pass{Span: span, wanted: s.Most}
+	if s.From != "" {
+		return s.read(ctx, cl, p, p.From)
+	}
+	for step := int64(among); p.From < p.End && p.wanted > 0 && s.left > 0; step *= 4 {
+		p.lowest = max(p.End-step, p.From)
+		if err := s.read(ctx, cl, p, p.lowest); err != nil {
+			return err
+		}
+		p.End = p.lowest
+	}
+	return nil
+}
+
+// read goes forward from the batch that has an offset.
+func (s *Scan) read(ctx context.Context, cl *kgo.Client, p *pass, at int64) error {
+	for piece := int32(32 << 10); at < p.End && s.wants(p); piece = min(2*piece, 1<<20) {
+		data, err := fetch(ctx, cl.Broker(int(p.Leader)), s.Topic, p.Partition, at, piece)
 		if err != nil {
 			return err
 		}
 		s.left, s.Bytes = s.left-len(data), s.Bytes+len(data)
-		before := p.From
-		for wanted > 0 && s.left > 0 {
+		before := at
+		for at < p.End && s.wants(p) {
 			v, _, err := batch.Next(data)
 			if err != nil { // the end, or a batch that was cut
 				break
+			} else if v.BaseOffset() >= p.End { // what lay before it is compacted
+				return nil
 			}
 			data = data[len(v):]
-			p.From = max(p.From, s.batch(ctx, v, p, &wanted))
-			s.next[p.Partition] = p.From
+			at, p.lowest = max(at, s.batch(ctx, v, p)), min(p.lowest, v.BaseOffset())
+			s.next[p.Partition] = max(s.next[p.Partition], at)
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
 		}
-		if p.From == before {
+		if at == before {
 			break
 		}
 	}
 	return nil
 }
 
-func fetch(ctx context.Context, b *kgo.Broker, topic string, p cli.Span, most int32) ([]byte, error) {
+// wants says whether to read on. A step backwards is read to its end, where its newest are.
+func (s *Scan) wants(p *pass) bool { return s.left > 0 && (p.wanted > 0 || s.From == "") }
+
+func fetch(ctx context.Context, b *kgo.Broker, topic string, partition int32, at int64, most int32) ([]byte, error) {
 	req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.Partition, p.From, most
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes = partition, at, most
 	req.ReplicaID, req.MaxBytes = -1, most
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
 	resp, err := req.RequestWith(ctx, b)
@@ -149,7 +180,7 @@ func fetch(ctx context.Context, b *kgo.Broker, topic string, p cli.Span, most in
 }
 
 // batch keeps the records that match, and gives the offset to go on from.
-func (s *Scan) batch(ctx context.Context, v batch.View, p cli.Span, wanted *int) int64 {
+func (s *Scan) batch(ctx context.Context, v batch.View, p *pass) int64 {
 	if v.IsControl() {
 		return v.NextOffset()
 	}
@@ -164,7 +195,7 @@ func (s *Scan) batch(ctx context.Context, v batch.View, p cli.Span, wanted *int)
 		in := &it.Record
 		if in.Offset < p.From {
 			continue
-		} else if *wanted == 0 || s.left <= 0 || ctx.Err() != nil {
+		} else if !s.wants(p) || ctx.Err() != nil {
 			return in.Offset
 		}
 		r := &kgo.Record{Topic: s.Topic, Partition: p.Partition, Offset: in.Offset,
@@ -177,9 +208,8 @@ func (s *Scan) batch(ctx context.Context, v batch.View, p cli.Span, wanted *int)
 			}
 		}
 		if s.Seen++; s.Match == nil || s.Match(r) {
-			if s.keep(r); s.From != "" {
-				*wanted--
-			}
+			s.keep(r)
+			p.wanted--
 		}
 	}
 	return v.NextOffset()
