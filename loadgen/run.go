@@ -39,9 +39,13 @@ func Run(ctx context.Context, asked *workload.Workload, observers ...result.Obse
 	}
 	p, err := cluster.Prepare(ctx, w)
 	if err != nil {
-		return nil, errors.Join(err, remove(w, p.Made))
+		return nil, errors.Join(err, Remove(w, p.Made))
 	}
 	chooseClient(ctx, w)
+	if w.Client == workload.Raw && w.ReadCommitted && w.Consumes() {
+		w.Notes = append(w.Notes, "the raw client reads up to the last stable offset, but counts the messages of "+
+			"aborted transactions, too: --client franz leaves them out")
+	}
 	if w.Backlog > 0 {
 		w.Notes = append(w.Notes, "readers begin when the backlog is written: their rates are over all of the run, "+
 			"also before; how long they took to catch up is told apart")
@@ -60,9 +64,9 @@ func Run(ctx context.Context, asked *workload.Workload, observers ...result.Obse
 	r, err := run(ctx, w, observers...)
 	switch {
 	case w.Delete && !w.Create && r != nil:
-		err = errors.Join(err, remove(w, w.TopicNames()))
+		err = errors.Join(err, Remove(w, w.TopicNames()))
 	case w.Delete, r == nil: // it never began: nothing of it shall stay
-		err = errors.Join(err, remove(w, p.Made))
+		err = errors.Join(err, Remove(w, p.Made))
 	}
 	if r == nil {
 		return nil, err
@@ -134,8 +138,8 @@ func costIsTold(ctx context.Context, w *workload.Workload) error {
 	return nil
 }
 
-// remove deletes topics, even those of a run that was stopped.
-func remove(w *workload.Workload, names []string) error {
+// Remove deletes topics, even those of a run that was stopped.
+func Remove(w *workload.Workload, names []string) error {
 	if len(names) == 0 {
 		return nil
 	}

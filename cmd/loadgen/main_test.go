@@ -263,3 +263,32 @@ loads:
 		}
 	}
 }
+
+func TestAScenarioThatFailsRemovesItsTopics(t *testing.T) {
+	s := stub.ForTest(t, stub.Options{Keep: 1 << 30})
+	file := filepath.Join(t.TempDir(), "three.yaml")
+	text := `
+scenario: three
+common: {mode: produce, partitions: 1, warmup: 0s, duration: 100ms}
+loads:
+  - {name: first, topic: orders, create: true}
+  - {name: fails, topic: missing}
+  - {name: last, topic: orders, delete: true}
+`
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	code, stdout, stderr := invoke(t, t.Context(), "run", file, "--brokers", s.Addr(0), "--quiet")
+	if code == 0 || !strings.Contains(stdout, "== fails") || strings.Contains(stdout, "== last") || s.Delete("orders") {
+		t.Errorf("exit %d, or the topic stays\n%s\n%s", code, stdout, stderr)
+	}
+}
+
+func TestARateWithoutAcks(t *testing.T) {
+	s := stub.ForTest(t, stub.Options{Topics: []string{"load"}})
+	code, stdout, stderr := invoke(t, t.Context(), "produce", "--brokers", s.Addr(0), "--quiet", "--acks", "0",
+		"--warmup", "100ms", "--duration", "5m", "--messages", "1000", "--fail-if", "rate<1")
+	if code != 0 && code != exitVoid {
+		t.Errorf("exit %d\n%s\n%s", code, stdout, stderr)
+	}
+}

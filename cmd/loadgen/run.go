@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/loadgen"
 	"millrace/loadgen/result"
 	"millrace/loadgen/view"
 	"millrace/loadgen/workload"
@@ -154,9 +155,10 @@ var severity = []int{exitVoid, exitThreshold, exitWrong, exitUsage, exitFailed}
 func (s *scenarioRun) loads(cmd *cobra.Command, file *workload.Scenario) error {
 	reached := map[string]float64{}
 	var runs []*result.Run
-	bad, code := 0, exitVoid
-	for i := range file.Loads {
-		w := &file.Loads[i]
+	bad, code, left := 0, exitVoid, file.Loads
+	defer func() { removeLeftovers(left, runs) }()
+	for len(left) > 0 {
+		w := &left[0]
 		if !s.json {
 			describe(w)
 		}
@@ -167,7 +169,7 @@ func (s *scenarioRun) loads(cmd *cobra.Command, file *workload.Scenario) error {
 			spareTopics(w, runs)
 		}
 		r, err := s.output.run(cmd.Context(), w)
-		if r != nil {
+		if left = left[1:]; r != nil {
 			runs = append(runs, r)
 			if r.Seconds > 0 && r.Partial == "" {
 				reached[w.Name] = float64(r.Messages()) / r.Seconds
@@ -200,19 +202,43 @@ func (s *scenarioRun) loads(cmd *cobra.Command, file *workload.Scenario) error {
 
 // spareTopics keeps a file from deleting topics that none of its loads has made.
 func spareTopics(w *workload.Workload, before []*result.Run) {
-	foreign := map[string]bool{}
-	for _, name := range w.TopicNames() {
-		foreign[name] = true
-	}
-	for _, r := range before {
-		for _, name := range r.Made {
-			delete(foreign, name)
-		}
-	}
-	if w.Delete && !w.Create && len(foreign) > 0 {
+	made := madeBy(before)
+	foreign := slices.ContainsFunc(w.TopicNames(), func(name string) bool { return !made[name] })
+	if w.Delete && !w.Create && foreign {
 		w.Delete = false
 		fmt.Fprintf(os.Stderr, "load %s: its topics were there before, and stay: --delete removes them\n", w.Name)
 	}
+}
+
+// removeLeftovers deletes the topics that a scenario has made, and that loads were to delete which it never came to.
+func removeLeftovers(left []workload.Workload, runs []*result.Run) {
+	made := madeBy(runs)
+	for i := range left {
+		w := &left[i]
+		if !w.Delete {
+			continue
+		}
+		var names []string
+		for _, name := range w.TopicNames() {
+			if made[name] {
+				names, made[name] = append(names, name), false
+			}
+		}
+		if err := loadgen.Remove(w, names); err != nil {
+			fmt.Fprintf(os.Stderr, "load %s: %v\n", w.Name, err)
+		}
+	}
+}
+
+// madeBy are the topics that runs have made.
+func madeBy(runs []*result.Run) map[string]bool {
+	made := map[string]bool{}
+	for _, r := range runs {
+		for _, name := range r.Made {
+			made[name] = true
+		}
+	}
+	return made
 }
 
 // keep writes what there is after each load, so that an end in between loses nothing.

@@ -91,6 +91,32 @@ func Offsets(ctx context.Context, cl *kgo.Client, w *workload.Workload, at int64
 	return out, nil
 }
 
+// Positions are offsets, by place.
+type Positions struct {
+	Firsts, Ends []int64 // of the logs
+	Begins       []int64 // where the load's readers begin, between those
+}
+
+// Locate asks for them, before the load has written anything.
+func Locate(ctx context.Context, cl *kgo.Client, w *workload.Workload) (at Positions, err error) {
+	const first, end = -2, -1
+	if at.Firsts, err = Offsets(ctx, cl, w, first); err != nil {
+		return at, err
+	}
+	if at.Ends, err = Offsets(ctx, cl, w, end); err != nil {
+		return at, err
+	}
+	from := w.Offset()
+	if w.Backlog > 0 || from == first && w.Produces() && w.Mode == workload.Verify {
+		from = end // all that this run writes, and nothing else
+	}
+	at.Begins = slices.Clone(at.Ends)
+	for p := 0; p < len(at.Begins) && from != end; p++ {
+		at.Begins[p] = min(max(from, at.Firsts[p]), at.Ends[p])
+	}
+	return at, nil
+}
+
 // Remove deletes topics of a load.
 func Remove(ctx context.Context, w *workload.Workload, names []string) error {
 	cl, err := NewClient(w)

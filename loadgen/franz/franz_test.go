@@ -333,3 +333,25 @@ func TestAcknowledgedMessagesThatNeverCome(t *testing.T) {
 		t.Errorf("partial %q", r.Partial)
 	}
 }
+
+func TestALargeMessageFillsItsBatch(t *testing.T) {
+	for _, size := range []string{"1000", "100000"} {
+		w := onStub(workload.Produce, stub.ForTest(t, stub.Options{}))
+		if err := errors.Join(w.Set("size", size), w.Set("batch", "1"), w.Set("rate", "200")); err != nil {
+			t.Fatal(err)
+		}
+		whole(t, run(t, t.Context(), w))
+	}
+}
+
+func TestVerifyLeavesOlderMessagesAlone(t *testing.T) {
+	s := stub.ForTest(t, stub.Options{Keep: 1 << 30})
+	w := onStub(workload.Produce, s)
+	w.Rate = workload.Rate{PerSecond: 2000}
+	whole(t, run(t, t.Context(), w))
+	w = onStub(workload.Verify, s)
+	w.Create = false
+	if v := run(t, t.Context(), w).Verified; !v.Right() || v.Expected == 0 {
+		t.Errorf("%+v", v)
+	}
+}

@@ -57,6 +57,14 @@ const maxBuffered = 512 << 20
 // leastBatch is the smallest limit of a batch that the library takes.
 const leastBatch = 512
 
+// batchLimit is what the library may put into a batch. It counts some bytes more than Workload.BatchBytes, of a batch
+// and of a large message, and fails a message that does not fit by itself.
+func batchLimit(w *workload.Workload) int {
+	const ofBatch, ofMessage = 80, 16
+	size := w.Size.Max()
+	return max(leastBatch, w.BatchBytes()+min(ofMessage*w.Batch.Records, size/2), ofBatch+ofMessage+w.KeySize+size)
+}
+
 func newProducer(l *load, n int) (*producer, error) {
 	w := l.w
 	p := &producer{l: l, n: n, sizer: w.NewSizer(n), keyer: w.NewKeyer(n, w.Connections),
@@ -78,7 +86,7 @@ func newProducer(l *load, n int) (*producer, error) {
 	}
 	opts := []kgo.Opt{
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchMaxBytes(int32(max(leastBatch, w.BatchBytes()))),
+		kgo.ProducerBatchMaxBytes(int32(batchLimit(w))),
 		kgo.ProducerBatchCompression(codecs[w.Codec]),
 		kgo.ProducerLinger(w.Linger),
 		kgo.MaxBufferedRecords(p.buffered()),

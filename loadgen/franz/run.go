@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -112,17 +111,12 @@ func Run(ctx context.Context, w *workload.Workload, observers ...result.Observer
 // prepare makes producers and consumers; groups are formed before the first message (F2).
 func (l *load) prepare(ctx context.Context) error {
 	w := l.w
-	var err error
-	if l.starts, err = cluster.Offsets(ctx, l.admin, w, w.Offset()); err != nil {
+	at, err := cluster.Locate(ctx, l.admin, w)
+	if err != nil {
 		return err
 	}
-	if n := w.Offset(); n >= 0 {
-		l.starts = slices.Repeat([]int64{n}, len(l.starts))
-	}
-	if !w.Produces() {
-		if l.ends, err = cluster.Offsets(ctx, l.admin, w, -1); err != nil {
-			return err
-		}
+	if l.starts = at.Begins; !w.Produces() {
+		l.ends = at.Ends
 	}
 	if w.Mode == workload.Verify && w.Produces() || w.Mode == workload.Txn {
 		l.book = ledger.New(l.id, w.Connections, l.places.Len(), l.places.Name)

@@ -25,6 +25,7 @@ type Options struct {
 	Messages int64   // the measurement ends after so many; 0: no limit
 	MaxBytes int64   // and after so many bytes; 0: no limit
 	Reading  bool    // the limits are of what was received, else of what was acknowledged
+	NoAcks   bool    // or of what was sent
 	Rate     float64 // messages per second asked for; 0: as many as go, and nothing can be late
 
 	Cost      *result.CostSource // of the broker; nil: unknown

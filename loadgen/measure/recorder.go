@@ -196,6 +196,8 @@ func (r *Recorder) tell(now int64) {
 	messages, bytes := r.Acked, r.AckedBytes
 	if r.m.o.Reading {
 		messages, bytes = r.Received, r.ReceivedBytes
+	} else if r.m.o.NoAcks {
+		messages = r.Sent
 	}
 	m := r.m.messages.Add(messages - r.told)
 	b := r.m.bytes.Add(bytes - r.bytes)

@@ -71,8 +71,9 @@ func newRecipe(r *run, stream int) (*recipe, error) {
 		return nil, err
 	}
 	return &recipe{w: r.w, places: r.places, stream: stream,
-		streams: r.lanes, run: r.id, codec: r.codec, stamped: r.w.Stamp, cuttable: r.w.Linger > 0,
-		sizer: r.w.NewSizer(stream), keyer: r.w.NewKeyer(stream, r.lanes), pool: pool}, nil
+		streams: r.lanes, run: r.id, codec: r.codec, stamped: r.w.Stamp,
+		cuttable: r.w.Linger > 0 && r.w.OpenLoop(), // else batches are full at once
+		sizer:    r.w.NewSizer(stream), keyer: r.w.NewKeyer(stream, r.lanes), pool: pool}, nil
 }
 
 // asLeaves says that batches are compressed as they leave.

@@ -63,6 +63,10 @@ func (r *run) unanswered() {
 			if l.schedule == nil || r.m.Stopped() {
 				continue
 			}
+			for _, due := range l.waiting() {
+				t.rec.Record(measure.Response, due, now)
+				stayed++
+			}
 			for due := l.due(); due != never; due = l.due() {
 				l.schedule.Take()
 				t.rec.Record(measure.Response, due, now)

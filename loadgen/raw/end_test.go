@@ -70,3 +70,11 @@ func TestALoadOfSoManyMessagesEndsWithThem(t *testing.T) {
 		}
 	}
 }
+
+func TestLingerAtTheHighestRate(t *testing.T) {
+	w := load(workload.Produce, startStub(t, stub.Options{}))
+	w.Linger = 5 * time.Millisecond
+	if r := mustRun(t, w); r.Acked == 0 || r.Acked != 64*r.Requests {
+		t.Errorf("%d messages in %d requests", r.Acked, r.Requests)
+	}
+}

@@ -152,6 +152,27 @@ func TestLeadersMove(t *testing.T) {
 	}
 }
 
+// Messages that wait for their batch while leaders move are sent, or fail: none drops out.
+func TestLeadersMoveWhileMessagesLinger(t *testing.T) {
+	t.Parallel()
+	s := startStub(t, stub.Options{Listen: []string{"127.0.0.1:0", "127.0.0.1:0"}})
+	w := load(workload.Produce, s)
+	w.Warmup, w.Duration, w.Connections = 0, 3*time.Second, 4
+	w.Rate, w.Linger = workload.Rate{PerSecond: 400}, 300*time.Millisecond
+	r := mustRun(t, w, stub.Step{When: stub.Served, Do: func() { s.Lead("load", 0, 1) }})
+	refused, unsent := int64(0), int64(0)
+	for _, e := range r.Errors {
+		if e.Name == "not sent" {
+			unsent += e.Count
+		} else {
+			refused += e.Count
+		}
+	}
+	if _, stored, _ := s.Counts(); refused == 0 || stored+32*refused+unsent < 1200 {
+		t.Errorf("of 1200 messages %d are stored, with errors %+v", stored, r.Errors)
+	}
+}
+
 // Readers follow leaders that move when the measurement is over, and not all is read yet.
 func TestLeadersMoveAtTheEnd(t *testing.T) {
 	t.Parallel()

@@ -279,9 +279,6 @@ func (l *lane) down(now int64) {
 		l.t.rec.Fail(0, "no answer", "the connection to "+l.addr+" was lost with requests in flight")
 	}
 	l.t.run.settled(now, lost)
-	if l.gathered > 0 && l.stale {
-		l.gathered = 0
-	}
 	l.blocked = false
 }
 
@@ -304,7 +301,7 @@ func (l *lane) reroute(now int64) {
 // renew gives the lane the partitions that are its own under the routing of now.
 func (l *lane) renew(now int64) {
 	d := &l.t.run.routing.Load().shares[l.stream]
-	l.stale, l.gathered = false, 0
+	l.stale = false
 	if d.broker.addr != l.addr {
 		l.move(now, d.broker.addr)
 	}
@@ -319,11 +316,33 @@ func (l *lane) renew(now int64) {
 			l.t.fail(err)
 			return
 		}
+		waiting := l.waiting()
 		l.slots = slots
 		l.queued, l.answers = 0, 0
+		l.regather(now, waiting)
 	}
 	l.freed = now
 	l.t.timers.set(l.who, now)
+}
+
+// waiting is when the messages were due that are gathered, and still to be sent.
+func (l *lane) waiting() []int64 {
+	if l.gathered == 0 || l.spent() {
+		return nil
+	}
+	return l.next().dues[:l.gathered]
+}
+
+// regather puts messages that were gathered into new slots. Those that find no place fail: they have waited longest,
+// and must not drop out of the figures.
+func (l *lane) regather(now int64, dues []int64) {
+	if l.gathered = 0; len(l.slots) > 0 {
+		l.gathered = copy(l.next().dues, dues)
+	}
+	for _, due := range dues[l.gathered:] {
+		l.t.rec.Record(measure.Response, due, now)
+		l.t.rec.Fail(0, "not sent", "a message waited for its batch when leaders moved")
+	}
 }
 
 // over says that all that was due has its answer.
@@ -332,7 +351,7 @@ func (l *lane) over(int64) bool {
 		return !l.usable()
 	}
 	return l.schedule == nil || l.t.run.m.Stopped() || len(l.slots) == 0 ||
-		l.gathered == 0 && l.due() == never
+		l.waiting() == nil && l.due() == never
 }
 
 func (l *lane) close() { l.conn.close() }

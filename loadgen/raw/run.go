@@ -136,7 +136,7 @@ func (r *run) prepare(ctx context.Context, observers []result.Observer) error {
 		return err
 	}
 	o := measure.Options{Interval: w.Interval, Messages: w.Messages, MaxBytes: w.MaxBytes, Reading: !w.Produces(),
-		Cost: cost, Observers: observers}
+		NoAcks: w.Acks == workload.AcksNone, Cost: cost, Observers: observers}
 	o.Warmup, o.Duration = w.Times()
 	if w.Produces() {
 		o.Rate = w.Rate.PerSecond
@@ -245,29 +245,13 @@ func (r *run) positions(ctx context.Context) error {
 	if !w.Consumes() {
 		return nil
 	}
-	const first, end = -2, -1
-	firsts, err := cluster.Offsets(ctx, r.admin, w, first)
+	at, err := cluster.Locate(ctx, r.admin, w)
 	if err != nil {
 		return err
 	}
-	r.firsts.Store(&firsts)
-	ends, err := cluster.Offsets(ctx, r.admin, w, end)
-	if err != nil {
-		return err
-	}
-	r.begins = make([]int64, len(ends))
-	for p := range r.begins {
-		switch at := w.Offset(); {
-		case w.Backlog > 0 || at == first && w.Produces() && w.Mode == workload.Verify:
-			r.begins[p] = ends[p] // all that this run writes, and nothing else
-		case at == first:
-			r.begins[p] = firsts[p]
-		case at == end:
-			r.begins[p] = ends[p]
-		default: // in what there is
-			r.begins[p] = min(max(at, firsts[p]), ends[p])
-		}
-	}
+	r.firsts.Store(&at.Firsts)
+	r.begins = at.Begins
+	ends := at.Ends
 	if w.ReadsToEnd() && w.From != workload.FromEnd {
 		r.last = ends
 		if w.To > 0 {

@@ -128,7 +128,7 @@ func TestSlotsAreValidBatches(t *testing.T) {
 				w := s.Clone()
 				w.Codec, w.Stamp = codec, stamped
 				if cut {
-					w.Linger = 1
+					w.Linger, w.Rate = 1, workload.Rate{PerSecond: 1000}
 				}
 				c := recipeFor(t, &w)
 				slots, err := c.slots([]int{0, 3}, 4)

@@ -1,6 +1,7 @@
 package result
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -59,8 +60,11 @@ func (r *Run) OneOfSeveral() bool {
 
 // Messages are those written, or read where nothing is written. Several groups read a message several times.
 func (r *Run) Messages() int64 {
-	if r.Acked > 0 {
+	switch {
+	case r.Acked > 0:
 		return r.Acked
+	case r.Sent > 0 && fmt.Sprint(r.Options["acks"]) == "0":
+		return r.Sent
 	}
 	return r.Received
 }

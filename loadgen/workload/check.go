@@ -194,6 +194,9 @@ func (c *checker) producers() {
 	if w.Acks == AcksNone && (w.Mode != Produce || w.Client != Raw) {
 		c.find("acks", "0 only with produce and --client raw: other loads wait for acknowledgements")
 	}
+	if w.Acks == AcksNone && w.MaxBytes > 0 {
+		c.find("max-bytes", "counts what is acknowledged: with --acks 0 use --messages")
+	}
 	if w.Idempotence && w.Acks != AcksAll {
 		c.find("acks", "idempotence needs --acks all")
 	}
@@ -250,6 +253,9 @@ func (c *checker) shareGroups() {
 	}
 	if w.Again || w.To > 0 {
 		c.find("assign", "a share group reads all there is, once: leave out again and to")
+	}
+	if w.Group != "" {
+		c.find("group", "the load would move that share group to where it begins: it makes groups of its own")
 	}
 	if w.Commit > 0 {
 		c.find("commit", "share groups acknowledge each message and commit no offsets")

@@ -136,6 +136,7 @@ func TestChecks(t *testing.T) {
 		{Consume, "assign=share client=franz again=true", "assign"},
 		{EndToEnd, "assign=share client=franz commit=5s", "commit"},
 		{Mixed, "assign=share client=franz read-committed=true", "read-committed"},
+		{Consume, "assign=share client=franz group=mailers", "group"}, {Produce, "acks=0 max-bytes=1GB", "max-bytes"},
 		{Consume, "again=true from=end", "from"},
 		{Consume, "from=10 to=10", "to"},
 		{Txn, "client=raw", "client"},
