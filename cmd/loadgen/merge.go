@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"slices"
 	"strings"
 
 	"millrace/loadgen/result"
@@ -23,6 +24,12 @@ func loadAll(paths []string) ([]*result.Run, error) {
 	return runs, nil
 }
 
+func sameFile(a, b string) bool {
+	x, errA := os.Stat(a)
+	y, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(x, y)
+}
+
 func mergeCommand() *cobra.Command {
 	var out, html string
 	cmd := &cobra.Command{
@@ -41,6 +48,9 @@ func mergeCommand() *cobra.Command {
 			}
 			if err := writable(target{"output", out}, target{"html", html}); err != nil {
 				return err
+			}
+			if i := slices.IndexFunc(args, func(name string) bool { return sameFile(name, out) }); i >= 0 {
+				return misused("loadgen merge: %s is the output, too: it would count twice, or be lost", args[i])
 			}
 			runs, err := loadAll(args)
 			if err != nil {

@@ -113,3 +113,20 @@ func campaignLike(t *testing.T, dir string) string {
 	}
 	return path
 }
+
+func TestMergeCountsNothingTwice(t *testing.T) {
+	dir := t.TempDir()
+	a, b, c := measured(t, dir, "east", 200), measured(t, dir, "west", 900), measured(t, dir, "north", 500)
+	both, log, other := filepath.Join(dir, "both.json"), filepath.Join(dir, "both.hlog"), filepath.Join(dir, "x.json")
+	for _, x := range []struct {
+		args []string
+		ok   bool
+	}{
+		{[]string{a, b, "-o", both}, true}, {[]string{a, b, "-o", log}, true}, {[]string{both, c, "-o", other}, true},
+		{[]string{a, b, log, "-o", log}, false}, {[]string{a, both, "-o", other}, false},
+	} {
+		if _, _, err := command(t, append([]string{"merge"}, x.args...)...); (err == nil) != x.ok {
+			t.Errorf("%v: %v", x.args, err)
+		}
+	}
+}

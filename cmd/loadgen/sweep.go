@@ -272,8 +272,24 @@ func (o *sweepOptions) model(objectives plan.Objectives) (*plan.Model, error) {
 			fresh, m.Search = m, o.search // with more steps a search goes on
 		}
 	}
+	if err := fresh.Continue(o.matrix.Labels, o.setup()); err != nil {
+		return nil, fmt.Errorf("loadgen: %s %w: use the same, another --label or --out, or --fresh", o.out, err)
+	}
 	fresh.Command = result.Redact(os.Args)
 	return fresh, fresh.WriteFile(o.out) // better now than after the first hour
+}
+
+// setup is those of the inherited options on which a capacity depends. None of them is a secret.
+func (o *sweepOptions) setup() string {
+	all := o.base.Map()
+	var words []string
+	for _, name := range []string{"brokers", "topic-config", "client", "threads", "arrival", "codec", "random-bytes",
+		"duration", "linger", "idempotence", "tls", "sasl"} {
+		if v := fmt.Sprint(all[name]); all[name] != nil && v != "" {
+			words = append(words, "--"+name+"="+v)
+		}
+	}
+	return strings.Join(words, " ")
 }
 
 func (o *sweepOptions) measure(cmd *cobra.Command, m *plan.Model, configs []plan.Config) error {
@@ -304,6 +320,9 @@ func (o *sweepOptions) measure(cmd *cobra.Command, m *plan.Model, configs []plan
 }
 
 func interrupted(err error, file string) error {
+	if errors.Is(err, plan.ErrCluster) {
+		return err
+	}
 	if errors.Is(err, context.Canceled) {
 		return fmt.Errorf("loadgen: stopped; %s has what was measured, the same command goes on", file)
 	}

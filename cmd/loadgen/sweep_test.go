@@ -72,6 +72,10 @@ func TestSweepAndPlan(t *testing.T) {
 	if _, _, err = command(t, append(sweep, "--turns", "2")...); err == nil || !strings.Contains(err.Error(), "--fresh") {
 		t.Errorf("other steps in one model: %v", err)
 	}
+	if _, _, err = command(t, append(sweep, "--label", "durability=none", "--codec", "lz4")...); err == nil ||
+		!strings.Contains(err.Error(), "--codec=none") {
+		t.Errorf("another load under the same labels: %v", err)
+	}
 	// With steps of 100 ms beside other tests a search may end without a capacity.
 	if !slices.ContainsFunc(m.Measured, func(x plan.Measured) bool { return x.Capacity == nil }) {
 		checkAndPlan(t, model)

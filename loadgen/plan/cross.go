@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"math"
 	"slices"
 )
@@ -24,7 +25,7 @@ func (m *Model) observed(o Objectives) (capacity, cpu, written, flushes []observ
 	for i := range m.Measured {
 		x := &m.Measured[i]
 		c, ok := Interval{}, false
-		if !x.Done {
+		if !x.Done || len(o.of(x.Config)) == 0 {
 			continue
 		}
 		if own && x.Capacity != nil {
@@ -104,6 +105,10 @@ type Laws struct {
 
 // Fit makes the laws for these objectives.
 func (m *Model) Fit(o Objectives) (*Laws, error) {
+	read := slices.ContainsFunc(m.Measured, func(x Measured) bool { return x.Done && x.FanOut > 0 })
+	if !read && len(o.of(Config{})) < len(o) {
+		return nil, fmt.Errorf("plan: nobody has read in this sweep (--fan-out), so it cannot tell of %s", o)
+	}
 	capacity, cpu, written, flushes := m.observed(o)
 	l := &Laws{Objectives: o}
 	var err error

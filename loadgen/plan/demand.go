@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -119,11 +120,14 @@ func (m *Model) Plan(d Demand) (*Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Answer{}
+	a, cores := &Answer{}, m.Host.Cores // of the generator's process, unless the sweep has said the broker's
+	if n, err := strconv.Atoi(c.Labels["cores"]); err == nil && n > 0 {
+		cores = n
+	}
 	// What a host can take depends on how many partitions it leads, and those on how many hosts
 	// there are: a few rounds settle it.
 	for range 4 {
-		*a = Answer{Demand: d, HostCores: m.Host.Cores, Config: c}
+		*a = Answer{Demand: d, HostCores: cores, Config: c}
 		a.hosts(laws)
 		if !(a.Hosts.Value <= maxHosts) {
 			return nil, fmt.Errorf("plan: %.3g hosts: this model is of no use for that", a.Hosts.Value)
@@ -146,9 +150,11 @@ func (m *Model) Plan(d Demand) (*Answer, error) {
 // shape is the configuration that one host sees of the demand.
 func (m *Model) shape(d Demand, f *Fit) (Config, error) {
 	var list []Config
+	swept := levelSets{} // also those that have no capacity: a plan must not fall back to easier ones
 	for _, x := range m.Measured {
 		if x.Done {
 			list = append(list, x.Config)
+			swept.add(x.Config)
 		}
 	}
 	pick := func(of func(Config) int) int {
@@ -171,11 +177,11 @@ func (m *Model) shape(d Demand, f *Fit) (Config, error) {
 	}
 	if c.Acks == "" {
 		c.Acks = "all"
-		if !f.known["acks"]["all"] {
+		if !swept["acks"]["all"] {
 			c.Acks = "1"
 		}
 	}
-	for k, levels := range f.known {
+	for k, levels := range swept {
 		want, given := d.Labels[k]
 		switch {
 		case k == "acks":
@@ -192,15 +198,20 @@ func (m *Model) shape(d Demand, f *Fit) (Config, error) {
 		}
 	}
 	for k := range d.Labels {
-		if f.known[k] == nil {
+		if swept[k] == nil {
 			return c, fmt.Errorf("plan: no %s was measured", k)
+		}
+	}
+	for k, v := range c.levels() {
+		if swept[k][v] && !f.known[k][v] {
+			return c, fmt.Errorf("plan: with %s=%s the sweep has found no %s", k, v, f.Target)
 		}
 	}
 	return c, nil
 }
 
-// readsMeasured says whether the sweep has put readers beside writers.
-func readsMeasured(f *Fit) bool { return f.to["fan-out"] > 0 }
+// readsMeasured says whether the sweep can tell the cost of reading from that of writing.
+func readsMeasured(f *Fit) bool { return f.to["fan-out"] > f.from["fan-out"] }
 
 // perMessage is what one message of the demand costs of a law: the leader's append with all that
 // is read of it, and the followers' appends.
@@ -340,7 +351,7 @@ func (a *Answer) partitions(m *Model) {
 func (a *Answer) words(m *Model, laws *Laws) {
 	d, f := a.Demand, laws.Capacity
 	a.assume("hosts like the measured one: %s, %d cores, client and broker on the same machine, loopback; "+
-		"a host of its own takes more", m.Host.CPU, m.Host.Cores)
+		"a host of its own takes more", m.Host.CPU, a.HostCores)
 	a.assume("%d hosts carry %d times what one does: partitions do not know each other", int(a.Hosts.Value),
 		int(a.Hosts.Value))
 	if d.Replication > 1 {
@@ -348,7 +359,8 @@ func (a *Answer) words(m *Model, laws *Laws) {
 			"the leader one reader more; the time a follower takes to acknowledge is not in the objective")
 	}
 	if a.Config.FanOut > 0 && !readsMeasured(f) {
-		a.assume("reads were not measured (sweep --fan-out): a byte read costs what a byte written costs")
+		a.assume("reads were not measured apart (sweep with two values of --fan-out): a byte read costs what a " +
+			"byte written costs")
 	}
 	if d.Failures > 0 {
 		a.assume("%d of the hosts may be down: the others carry all of it, each with %.0f %% of its capacity free",
@@ -363,11 +375,18 @@ func (a *Answer) words(m *Model, laws *Laws) {
 	if d.Compression != 1 {
 		a.assume("compression by %.3g saves bytes of disk and network, and no CPU", d.Compression)
 	}
-	lower := 0
+	lower, done := 0, 0
 	for _, x := range m.Measured {
+		if x.Done {
+			done++
+		}
 		if x.Done && x.Bound != "" && x.Capacity != nil {
 			lower++
 		}
+	}
+	if done > f.Observed {
+		a.warn("%d of %d configurations have no known %s, and the plan rests on the others", done-f.Observed, done,
+			f.Target)
 	}
 	if lower > 0 {
 		a.warn("%d of %d capacities are lower bounds: the generator, not the broker, was the limit", lower,

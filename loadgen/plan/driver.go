@@ -43,6 +43,7 @@ func (l *Load) workload(c Config, rate float64) workload.Workload {
 		w.Mode = workload.Mixed
 		w.Groups, w.Consumers, w.CatchUp, w.Stamp, w.From = c.FanOut, 1, 0, true, workload.FromEnd
 	}
+	w.Interval = max(100*time.Millisecond, min(w.Interval, w.Duration/5)) // a growing lag shows between intervals
 	l.steps++
 	w.Topic = fmt.Sprintf("%s-%d-%d", l.Base.Topic, time.Now().UnixMilli(), l.steps)
 	w.Topics, w.Create, w.Delete = 1, true, true

@@ -28,12 +28,24 @@ type Fit struct {
 	P0          float64            `json:"partitions_of_reference"`
 	Levels      map[string]float64 `json:"levels,omitempty"` // "acks=all" → factor
 
-	Observed int                        `json:"observed"`
-	Error    float64                    `json:"relative_error"`               // of the fit: deviation of ln
-	LeftOut  float64                    `json:"relative_error_when_left_out"` // of predictions for what was left out
-	Freedom  int                        `json:"degrees_of_freedom"`           // of LeftOut
-	known    map[string]map[string]bool // dimension → levels that were seen
-	from, to map[string]float64         // dimension → what was measured
+	Observed int     `json:"observed"`
+	Error    float64 `json:"relative_error"`               // of the fit: deviation of ln
+	LeftOut  float64 `json:"relative_error_when_left_out"` // of predictions for what was left out
+	Freedom  int     `json:"degrees_of_freedom"`           // of LeftOut
+	known    levelSets
+	from, to map[string]float64 // dimension → what was measured
+}
+
+// levelSets has, of each dimension that is no number, the levels that were seen.
+type levelSets map[string]map[string]bool
+
+func (s levelSets) add(c Config) {
+	for k, v := range c.levels() {
+		if s[k] == nil {
+			s[k] = map[string]bool{}
+		}
+		s[k][v] = true
+	}
 }
 
 // observation is one configuration's cost of a request.
@@ -121,7 +133,7 @@ func logMean(obs []observation, of func(Config) float64) float64 {
 }
 
 func (f *Fit) ranges(obs []observation) {
-	f.from, f.to, f.known = map[string]float64{}, map[string]float64{}, map[string]map[string]bool{}
+	f.from, f.to, f.known = map[string]float64{}, map[string]float64{}, levelSets{}
 	for i, o := range obs {
 		for _, d := range dimensions {
 			v := d.of(o.Config)
@@ -130,12 +142,7 @@ func (f *Fit) ranges(obs []observation) {
 			}
 			f.from[d.name], f.to[d.name] = math.Min(f.from[d.name], v), math.Max(f.to[d.name], v)
 		}
-		for k, v := range o.levels() {
-			if f.known[k] == nil {
-				f.known[k] = map[string]bool{}
-			}
-			f.known[k][v] = true
-		}
+		f.known.add(o.Config)
 	}
 }
 
@@ -206,6 +213,9 @@ func (f *Fit) fitBase(obs []observation) error {
 		m := f.factor(o.Config) / o.cost
 		for j, v := range o.base() {
 			x[i][j] = v * m
+		}
+		if !readsMeasured(f) { // what is read is a multiple of what is written: chance would give one of them all
+			x[i][3] = 0
 		}
 		y[i] = 1
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -31,6 +32,23 @@ type Model struct {
 	Search     Search      `json:"search"`
 	Measured   []Measured  `json:"measured"`
 	Scaling    []Scaling   `json:"scaling,omitempty"`
+	// Setups are the options that all steps with the same labels have had, by those labels.
+	Setups map[string]string `json:"setups,omitempty"`
+}
+
+// Continue notes the options of a sweep with these labels, and refuses others than the last one had: its steps would
+// count for the new ones.
+func (m *Model) Continue(labels map[string]string, setup string) error {
+	key := fmt.Sprint(labels)[len("map"):] // sorted
+	begun := func(x Measured) bool { return len(x.Steps) > 0 && maps.Equal(x.Labels, labels) }
+	if was, is := m.Setups[key]; is && was != setup && slices.ContainsFunc(m.Measured, begun) {
+		return fmt.Errorf("was made with %s", was)
+	}
+	if m.Setups == nil {
+		m.Setups = map[string]string{}
+	}
+	m.Setups[key] = setup
+	return nil
 }
 
 // Measured is one configuration with its steps.

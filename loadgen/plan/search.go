@@ -16,9 +16,11 @@ const (
 	ladderBase = 1000.0 // messages per second of rung 0
 	maxVoids   = 3      // on one rung, one after the other
 	maxPauses  = 2      // steps without any answer that are taken again, before one was kept
-	lowest     = -90    // rung: about one message per second with 8 %
-	highest    = 250
 )
+
+// lowest and highest are the ends of the ladder: about one message per second, and more than any broker takes.
+func (s Search) lowest() int  { return int(math.Floor(math.Log(1/ladderBase) / math.Log(s.Ratio))) }
+func (s Search) highest() int { return int(math.Ceil(math.Log(2.2e11/ladderBase) / math.Log(s.Ratio))) }
 
 // Rate of a rung.
 func (s Search) Rate(rung int) float64 {
@@ -33,7 +35,7 @@ func (s Search) Rate(rung int) float64 {
 // Rung below a rate.
 func (s Search) Rung(rate float64) int {
 	r := int(math.Floor(math.Log(rate/ladderBase)/math.Log(s.Ratio) + 1e-6))
-	return min(max(r, lowest), highest)
+	return min(max(r, s.lowest()), s.highest())
 }
 
 // double is how many rungs lie between a rate and twice that.
@@ -121,7 +123,7 @@ func (p *progress) take(x Step) {
 	default:
 		p.stepped(kept)
 	}
-	p.rung = min(max(p.rung, lowest), highest)
+	p.rung = min(max(p.rung, p.search.lowest()), p.search.highest())
 	if p.hasCeil && p.rung >= p.ceiling {
 		// The generator cannot go there: twice kept below it is all that can be said.
 		if p.rung, p.kept = p.ceiling-1, 0; p.phase == staircase && !p.done {
@@ -143,10 +145,10 @@ func (p *progress) climbed(kept bool) {
 	case !p.hasHigh:
 		// The maximum is near: the first step was half of it.
 		p.rung += max(1, double/2)
-		p.done = p.low >= highest
+		p.done = p.low >= p.search.highest()
 	case !p.hasLow:
 		p.rung -= double
-		p.done = p.high <= lowest
+		p.done = p.high <= p.search.lowest()
 	case p.high-p.low > 2:
 		p.rung = (p.low + p.high) / 2
 	default:

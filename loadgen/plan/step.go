@@ -2,7 +2,6 @@ package plan
 
 import (
 	"fmt"
-	"math"
 
 	"millrace/loadgen/result"
 )
@@ -126,7 +125,7 @@ func missed(rate float64, r *result.Run, o Objectives) string {
 	if reached := float64(r.Acked) / r.Seconds; !(reached >= leastReached*rate) {
 		return fmt.Sprintf("a backlog grew: %.1f %% of the rate was acknowledged", reached/rate*100)
 	}
-	if lag := lagGrowth(r); lag > math.Max(rate/2, 1000) {
+	if lag := lagGrowth(r); lag > max(rate*min(r.Seconds/10, 0.5), 1000) {
 		return fmt.Sprintf("readers fell behind by %.0f messages", lag)
 	}
 	return o.missed(r.Latencies)

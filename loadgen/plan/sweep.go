@@ -46,6 +46,8 @@ func (s *Sweep) Run(ctx context.Context, configs []Config) error {
 
 var (
 	errShort = errors.New("plan: a step ended early")
+	// ErrCluster is a target of several brokers, whose capacity a plan would take for that of each host.
+	ErrCluster = errors.New("plan: a sweep measures one broker")
 	// ErrBusy is a machine that is not quiet.
 	ErrBusy = errors.New("plan: the machine is not quiet")
 )
@@ -99,6 +101,9 @@ func (s *Sweep) step(ctx context.Context, c Config, rung int, rate float64) (Ste
 	}
 	if r.Partial != "" {
 		return Step{}, fmt.Errorf("%w: %s at %.0f messages/s: %s", errShort, c, rate, r.Partial)
+	}
+	if n := r.Target.Brokers; n > 1 {
+		return Step{}, fmt.Errorf("%w, and this cluster has %d", ErrCluster, n)
 	}
 	step := s.judge(c, rung, rate, r)
 	if after := s.Driver.Flushes(ctx); after > before {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -49,6 +50,12 @@ func (a *Answer) Text(w io.Writer) error {
 	row := func(name, format string, args ...any) {
 		fmt.Fprintf(b, "  %-22s %s\n", name, fmt.Sprintf(format, args...))
 	}
+	levels := a.Config.levels()
+	var settings []string
+	for _, k := range slices.Sorted(maps.Keys(levels)) {
+		settings = append(settings, k+"="+levels[k])
+	}
+	row("with", "%s", strings.Join(settings, ", "))
 	row("hosts", "%.0f (%.0f … %.0f), decided by %s", a.Hosts.Value, a.Hosts.Low, a.Hosts.High, a.DecidedBy)
 	row("cores", "%.0f, %d on each host", a.Cores.Value, a.HostCores)
 	if a.CPU.Value > 0 {

@@ -84,6 +84,8 @@ func mergeable(runs []*Run) error {
 			switch {
 			case r.ID == x.ID && r.Host.Name == x.Host.Name && r.Started.Equal(x.Started):
 				return fmt.Errorf("result: merge: %s is there twice", r.ID)
+			case r.includes(x) || x.includes(r):
+				why = "share a run: one is merged from it"
 			case a != "" && b != "" && a != b:
 				why = fmt.Sprintf("ran against different clusters (%s, %s)", b, a)
 			case !r.Started.Before(x.ended()) || !x.Started.Before(r.ended()):
@@ -97,6 +99,14 @@ func mergeable(runs []*Run) error {
 		}
 	}
 	return nil
+}
+
+// includes says whether r was merged from x, or from a part of x.
+func (r *Run) includes(x *Run) bool {
+	return slices.ContainsFunc(r.Parts, func(p Part) bool {
+		same := func(q Part) bool { return p.ID == q.ID && p.Host.Name == q.Host.Name && p.Started.Equal(q.Started) }
+		return same(Part{ID: x.ID, Host: x.Host, Started: x.Started}) || slices.ContainsFunc(x.Parts, same)
+	})
 }
 
 // options are those of all runs; where they differ, every value.
