@@ -392,6 +392,8 @@ func (s *survey) partition(l *segment.LogInfo) {
 	case s.t.failed(dir, err) || !onDisk:
 	case !ok:
 		s.t.bad(filepath.Join(dir, "partition.metadata"), 0, "missing or unreadable")
+	case id != l.TP.Topic && s.clean: // a clean stop names no log of a deleted topic
+		s.t.bad(filepath.Join(dir, "partition.metadata"), 0, "names topic id %s for %s", id, l.TP.Topic)
 	case id != l.TP.Topic:
 		s.t.note(dir, "belongs to topic id %s: %s is deleted", id, l.TP.Topic)
 		return

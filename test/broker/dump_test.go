@@ -14,6 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"millrace/protocol"
+	"millrace/segment/partdir"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -131,10 +134,13 @@ func damages(t *testing.T, dir, log string) {
 			bad[at] ^= 0x80
 			must(t, os.WriteFile(name, bad, 0o644))
 			if out, code := dumped(t, "--verify", dir); code != 1 || !strings.Contains(out, filepath.Base(name)) {
-				if name == metadata && strings.Contains(out, "belongs to") {
-					continue
-				}
 				t.Errorf("%s, byte %d: exit code %d: %s", name, at, code, out)
+			}
+		}
+		if name == metadata {
+			must(t, os.WriteFile(name, partdir.EncodeID(protocol.TopicID{9}), 0o644))
+			if out, code := dumped(t, "--verify", dir); code != 1 || !strings.Contains(out, "names topic id") {
+				t.Errorf("the id of another topic: exit code %d: %s", code, out)
 			}
 		}
 		must(t, os.Remove(name))
