@@ -15,7 +15,7 @@ import (
 var neverCalled = map[string]string{
 	"getdents": "its wrapper calls getdents64", "eventfd": "its wrapper calls eventfd2",
 	"mlock": "an option of bbolt", "munlock": "an option of bbolt",
-	"dup": "methods of os.File", "fchdir": "methods of os.File", "fchown": "methods of os.File",
+	"dup": "methods of os.File", "fchdir": "methods of os.File",
 	"pidfd_open": "os.Process", "wait4": "os.Process", "waitid": "os.Process",
 	"getgroups": "only where faccessat2 is missing",
 }

@@ -43,7 +43,7 @@ func buildImage(t *testing.T, s service, arch string) (img image) {
 }
 
 // bundle is the container as Docker would hand it to runc: read-only, without capabilities, with the profile.
-func bundle(t *testing.T, s service, img image, engine string) (dir string) {
+func bundle(t *testing.T, s service, img image, engine string, noNewPrivileges bool) (dir string) {
 	type object = map[string]any
 	dir = t.TempDir()
 	sh(t, "cp -a $1/data $2", img.root, dir)
@@ -57,7 +57,7 @@ func bundle(t *testing.T, s service, img image, engine string) (dir string) {
 		"ociVersion": "1.0.2",
 		"root":       object{"path": img.root, "readonly": true},
 		"process": object{"args": append(img.Config.Entrypoint, img.Config.Cmd...), "env": env, "cwd": "/",
-			"user": object{"uid": uid, "gid": gid}, "capabilities": object{}, "noNewPrivileges": true},
+			"user": object{"uid": uid, "gid": gid}, "capabilities": object{}, "noNewPrivileges": noNewPrivileges},
 		"mounts": []object{
 			{"destination": "/proc", "type": "proc", "source": "proc"},
 			{"destination": "/dev", "type": "tmpfs", "source": "tmpfs"},
@@ -78,12 +78,15 @@ func TestQuickstart(t *testing.T) {
 	}
 	for _, engine := range []string{"uring", "epoll"} {
 		t.Run(engine, func(t *testing.T) {
-			dir, id := bundle(t, s, images[runtime.GOARCH], engine), fmt.Sprint("millrace-test-", os.Getpid())
+			// Without no-new-privileges, as by a plain docker run, runc does more of its work under the profile.
+			dir := bundle(t, s, images[runtime.GOARCH], engine, engine == "epoll")
+			id := fmt.Sprint("millrace-test-", os.Getpid())
 			t.Cleanup(func() { sh(t, "runc delete --force $1", id) })
 			p := start(t, "runc", "run", "--bundle", dir, "--pid-file", dir+"/pid", id)
 			matches(t, ready(t, p), "io "+engine)
 			matches(t, read("/proc/"+read(dir+"/pid")+"/status"), `^Seccomp:\s2`, `^CapEff:\s0+$`, `^Uid:\s65532`)
 			roundTrip(t)
+			sh(t, "loadgen produce --topic many --create --partitions 300 --warmup 0s --duration 2s") // synced at once
 			sh(t, `runc exec "$@"`, append([]string{id}, s.Healthcheck.Test[1:]...)...)
 			matches(t, sh(t, "millrace top"), "^brokers 1")
 		})
