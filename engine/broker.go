@@ -280,27 +280,37 @@ func (b *Broker) known() segment.Known {
 }
 
 func (b *Broker) openRings() error {
-	uring, why := false, "asked for"
 	if b.cfg.IO != "epoll" {
-		uring, why = netio.Probe()
-	}
-	if !uring && b.cfg.IO == "uring" {
-		return fmt.Errorf("engine: io_uring cannot be used: %s", why)
-	}
-	b.io = "epoll"
-	mk := netio.NewEpoll
-	if uring {
-		b.io, mk = "uring", netio.NewUring
-	} else if b.cfg.IO == "auto" {
+		works, why := netio.Probe()
+		if works { // with one small ring: locked memory may still be too little for all
+			err := b.makeRings("uring", netio.NewUring)
+			if err == nil {
+				return nil
+			}
+			why = err.Error()
+		}
+		if b.cfg.IO == "uring" {
+			return fmt.Errorf("engine: io_uring cannot be used: %s", why)
+		}
 		b.cfg.Log.Warn("io_uring is not to be had here; using epoll", "why", why)
 	}
+	return b.makeRings("epoll", netio.NewEpoll)
+}
+
+// makeRings makes one for each core, or none.
+func (b *Broker) makeRings(io string, mk func(netio.Options) (netio.Ring, error)) error {
+	var rings []netio.Ring
 	for range b.cfg.Cores {
 		r, err := mk(netio.Options{Peers: func(i int32) netio.Ring { return b.rings[i] }, Mapped: vfs.Mapped{}})
 		if err != nil {
-			return fmt.Errorf("engine: %s ring: %w", b.io, err)
+			for _, made := range rings {
+				_ = made.Close()
+			}
+			return fmt.Errorf("engine: %s ring: %w", io, err)
 		}
-		b.rings = append(b.rings, r)
+		rings = append(rings, r)
 	}
+	b.io, b.rings = io, rings
 	return nil
 }
 
