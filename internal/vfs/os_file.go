@@ -111,6 +111,11 @@ func (f *osFile) writeZeros(end int64) error {
 	if err != nil {
 		return err
 	}
+	var own, named unix.Stat_t
+	if unix.Fstat(f.fd, &own) != nil || unix.Fstat(int(plain.Fd()), &named) != nil ||
+		own.Dev != named.Dev || own.Ino != named.Ino { // it was deleted, and the name is another file's by now
+		err = pathError("preallocate", f.name, unix.ENOENT)
+	}
 	zeros := make([]byte, min(end-size, 1<<20))
 	for at := size; at < end && err == nil; at += int64(len(zeros)) {
 		_, err = plain.WriteAt(zeros[:min(end-at, int64(len(zeros)))], at)
