@@ -44,12 +44,13 @@ func zoneID(zone string) (uint32, error) {
 	if zone == "" {
 		return 0, nil
 	}
-	if ifi, err := net.InterfaceByName(zone); err == nil {
+	ifi, byName := net.InterfaceByName(zone)
+	if byName == nil {
 		return uint32(ifi.Index), nil
 	}
 	n, err := strconv.ParseUint(zone, 10, 32)
 	if err != nil {
-		return 0, fmt.Errorf("no interface %q", zone)
+		return 0, fmt.Errorf("no interface %q (its number will do, too): %w", zone, byName)
 	}
 	return uint32(n), nil
 }

@@ -8,6 +8,7 @@ package decode
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
@@ -204,7 +205,9 @@ func (l *lookup) read(ctx context.Context, path string) ([]byte, error) {
 	if err == nil {
 		resp, err = client.Do(req)
 	}
-	if err != nil { // it has the address
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+		return nil, errors.New("the schema registry's certificate is not trusted by this system's authorities")
+	} else if err != nil { // it has the address
 		return nil, errors.New("the schema registry does not answer")
 	}
 	defer resp.Body.Close()
