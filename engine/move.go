@@ -4,10 +4,10 @@ import (
 	"errors"
 	"log/slog"
 
+	"millrace/engine/replica"
 	"millrace/internal/clock"
 	"millrace/internal/invariant"
 	"millrace/protocol"
-	"millrace/replication"
 	"millrace/segment"
 )
 
@@ -58,10 +58,10 @@ type moveOut struct {
 	done   func(c *Core, err error)
 }
 
-// moveCounts are figures that go with a partition, and what its leader knows of the other replicas.
+// moveCounts are figures that go with a partition, and what its replica knows of itself and of the others.
 type moveCounts struct {
 	messagesIn uint64
-	leader     replication.Leader
+	replica    replica.Carried
 }
 
 // requestMove begins a move; on core 0. done runs there when it is over.
@@ -241,7 +241,7 @@ func (c *Core) handOver(out *moveOut) {
 	t := &c.topics
 	t.parts[part.Log.User] = nil
 	t.free = append(t.free, part.Log.User)
-	counts := moveCounts{part.messagesIn, part.Leader}
+	counts := moveCounts{part.messagesIn, part.Carry()}
 	c.reads.wake(c, part)
 	if co != nil {
 		co.Leave(part.tp.Partition, false)
@@ -264,7 +264,8 @@ func (c *Core) acceptPartition(handoff *segment.Handoff, counts moveCounts, done
 		lc := logConfig(top.meta.Name, top.cfg)
 		c.shard.Import(handoff, lc)
 		p := c.newPartition(top, handoff.TP, lc)
-		p.Leader, p.messagesIn = counts.leader, counts.messagesIn
+		p.messagesIn = counts.messagesIn
+		p.Arrive(counts.replica)
 		own := &top.parts[handoff.TP.Partition]
 		own.core, own.part, own.migrating = c.id, p, true
 		c.assign(p)

@@ -139,7 +139,7 @@ func (l local) DeleteBefore(offset int64, then func(code protocol.Code)) {
 		last = c.shard.SetStart(l.p.Log, offset)
 		c.reads.wake(c, l.p)
 	}
-	until := c.now.Mono.Add(c.cfg.Cluster.Session * stallSessions)
+	began, until := c.now.Mono, c.now.Mono.Add(c.cfg.Cluster.Session*stallSessions)
 	var everywhere func(c *Core)
 	everywhere = func(c *Core) {
 		switch {
@@ -151,7 +151,8 @@ func (l local) DeleteBefore(offset int64, then func(code protocol.Code)) {
 			then(protocol.RequestTimedOut)
 		default:
 			c.replicas.Appended(&l.p.Replica)
-			c.timers.after(c.now.Mono+starvedPause, everywhere)
+			// Ever more seldom: a request may have thousands of partitions that wait for a broker that is gone.
+			c.timers.after(min(c.now.Mono+max(starvedPause, (c.now.Mono-began)/4), until), everywhere)
 		}
 	}
 	if last <= c.shard.Durable() {

@@ -7,6 +7,7 @@ import (
 	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/raftmeta"
+	"millrace/replication"
 	"millrace/segment"
 )
 
@@ -26,6 +27,22 @@ const (
 	// yieldEach bounds how fast the lead goes round where no replica can be read.
 	yieldEach = 30 * time.Second
 )
+
+// Carried is what goes with a replica to another core.
+type Carried struct {
+	leader replication.Leader
+	health health
+}
+
+// Carry is of a replica that is paused. What the quorum was asked about its health is asked again.
+func (r *Replica) Carry() Carried {
+	h := r.health
+	h.asking, h.out = false, false
+	return Carried{r.Leader, h}
+}
+
+// Arrive is for the replica that goes on in its place, before Assign.
+func (r *Replica) Arrive(c Carried) { r.Leader, r.health = c.leader, c.health }
 
 // ReadFailed takes the code of a read or a search, whoever it was for. True: another replica will take over. One whose
 // bytes cannot be had keeps them, for that may pass, and may be so on all brokers at once.
