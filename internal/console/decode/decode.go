@@ -29,6 +29,7 @@ const (
 	outputMax   = 1 << 20
 	schemaMax   = 256 << 10 // bytes of a schema with all that it refers to
 	schemasKept = 64
+	keptMax     = 4 * schemaMax // bytes of those: parsed, they take a hundred times as much
 	// failuresMax look-ups may fail in a minute: any value that begins with a zero looks as if it had a schema.
 	failuresMax = 16
 )
@@ -81,6 +82,7 @@ type Registry struct {
 
 	mu     sync.Mutex
 	known  map[uint32]codec
+	kept   int64 // bytes of their schemas
 	failed map[uint32]error
 	since  time.Time // of failed
 }
@@ -120,17 +122,19 @@ func (r *Registry) codec(ctx context.Context, id uint32) (codec, error) {
 	} else if len(r.failed) >= failuresMax {
 		return c, errors.New("too many schemas were not found in this minute")
 	}
-	c, err := (&lookup{base: r.URL, room: schemaMax, seen: map[string]bool{}}).codec(ctx, id)
+	l := &lookup{base: r.URL, room: schemaMax, seen: map[string]bool{}}
+	c, err := l.codec(ctx, id)
 	if err != nil {
 		if ctx.Err() == nil {
 			r.failed[id] = err
 		}
 		return c, err
 	}
-	if r.known == nil || len(r.known) == schemasKept {
-		r.known = make(map[uint32]codec)
+	size := schemaMax - l.room
+	if r.known == nil || len(r.known) == schemasKept || r.kept+size > keptMax {
+		r.known, r.kept = make(map[uint32]codec), 0
 	}
-	r.known[id] = c
+	r.known[id], r.kept = c, r.kept+size
 	return c, nil
 }
 
@@ -161,8 +165,7 @@ func (l *lookup) codec(ctx context.Context, id uint32) (c codec, err error) {
 	case "JSON":
 		return codec{"JSON", func(b []byte) ([]byte, error) { return b, nil }}, nil
 	case "PROTOBUF":
-		c.kind = "Protobuf"
-		c.toJSON, err = protobuf(l.schemas)
+		return protobuf(l.schemas)
 	default:
 		c.kind = "Avro"
 		c.toJSON, err = avro(l.schemas)

@@ -3,6 +3,7 @@ package decode
 import (
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -70,13 +71,53 @@ func TestShow(t *testing.T) {
 	}
 }
 
+func serialized(t *testing.T, name, text string) schema {
+	var d descriptorpb.FileDescriptorProto
+	if err := prototext.Unmarshal([]byte(text), &d); err != nil {
+		t.Fatal(err)
+	}
+	b, _ := proto.Marshal(&d)
+	return schema{name: name, Schema: base64.StdEncoding.EncodeToString(b)}
+}
+
+func TestSchemasThatAreDearToLink(t *testing.T) {
+	long := strings.Repeat("n", 10_000)
+	for _, text := range []string{`package:"` + long + `" message_type{name:"A"}`, `service{name:"` + long + `"}`,
+		`message_type{name:"A" nested_type{name:"` + long + `"}}`} {
+		if _, err := protobuf([]schema{serialized(t, "", text)}); err == nil {
+			t.Errorf("%.40s is taken", text)
+		}
+	}
+	chain := []schema{serialized(t, "0", ""), serialized(t, "1", "")}
+	for i := 2; i < 80; i++ {
+		chain = append(chain, serialized(t, fmt.Sprint(i),
+			fmt.Sprintf(`dependency:["%d","%d"] public_dependency:[0,1]`, i-1, i-2)))
+	}
+	if _, err := protobuf(chain[:10]); err != nil {
+		t.Error(err)
+	}
+	if _, err := protobuf(chain); err == nil {
+		t.Error("the chain is taken")
+	}
+}
+
+func TestTypesThatAreMissingAreNamed(t *testing.T) {
+	c, err := protobuf([]schema{serialized(t, "", `syntax:"proto3" dependency:"money.proto"
+		message_type{name:"A" field{name:"price" number:1 type:TYPE_MESSAGE type_name:".google.type.Money"}}`)})
+	if err != nil || !strings.Contains(c.kind, "without the values of google.type.Money") {
+		t.Error(c.kind, err)
+	}
+}
+
 func FuzzSchemas(f *testing.F) {
 	f.Add([]byte(everything), []byte("\x36\x06foo\x04\x06\x36\x00\x00\x000123456789"))
 	f.Add(descriptor(f), []byte("\x00\x08\x96\x01"))
 	f.Fuzz(func(t *testing.T, text, payload []byte) {
 		toJSON, err := avro([]schema{{Schema: string(text)}})
 		if err != nil {
-			toJSON, err = protobuf([]schema{{Schema: base64.StdEncoding.EncodeToString(text)}})
+			var c codec
+			c, err = protobuf([]schema{{Schema: base64.StdEncoding.EncodeToString(text)}})
+			toJSON = c.toJSON
 		}
 		if err != nil {
 			return
