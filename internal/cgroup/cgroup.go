@@ -108,17 +108,25 @@ func (g group) memory() (limit int64, sockets bool) {
 	}
 	if n := number(g.text("memory.limit_in_bytes")); n > 0 {
 		limit = min(limit, n)
+		if above := g.stat("hierarchical_memory_limit"); above > 0 { // also of groups that a container does not see
+			limit = min(limit, above)
+		}
 	}
 	return limit, sockets
 }
 
-func (g group) used() int64 {
-	var inactive int64
+// stat is the largest of these figures of memory.stat.
+func (g group) stat(names ...string) (n int64) {
 	for line := range strings.Lines(g.text("memory.stat")) {
-		// The first version has the groups below only in the total.
-		if name, value, _ := strings.Cut(line, " "); name == "inactive_file" || name == "total_inactive_file" {
-			inactive = max(inactive, number(value))
+		if name, value, _ := strings.Cut(line, " "); slices.Contains(names, name) {
+			n = max(n, number(value))
 		}
 	}
+	return n
+}
+
+func (g group) used() int64 {
+	// The first version has the groups below only in the total.
+	inactive := g.stat("inactive_file", "total_inactive_file")
 	return max(number(g.text("memory.current", "memory.usage_in_bytes"))-inactive, 0)
 }

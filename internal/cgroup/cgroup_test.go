@@ -30,6 +30,9 @@ func TestRead(t *testing.T) {
 		}, Limits{0.5, 4096, 100, false}},
 		"a container of the first version": {"4:memory:/docker/0123\n",
 			map[string]string{"memory/memory.limit_in_bytes": "4096"}, Limits{0, 4096, 4096, false}},
+		"such a container in a group that has the limit": {"4:memory:/task/0123\n", map[string]string{
+			"memory/memory.limit_in_bytes": none, "memory/memory.stat": "hierarchical_memory_limit 4096\n",
+		}, Limits{0, 4096, 4096, false}},
 	} {
 		root := fstest.MapFS{"proc/self/cgroup": {Data: []byte(c.own)}}
 		for file, text := range c.files {
