@@ -28,6 +28,7 @@ func Options() []Option {
 type Flags struct {
 	name, path               string
 	named, file, extra, flag Settings
+	emptyHostCheck           bool  // in extra, which has it as "none"
 	err                      error // told later: the error of a flag quotes its value (P1)
 	open                     func() (*Profile, error)
 }
@@ -71,7 +72,9 @@ func (f *Flags) setProperty(text string) error {
 	if !found {
 		return problem(Property, "want name=value")
 	}
-	f.extra = f.extra.clone()
+	if f.extra = f.extra.clone(); name == hostCheck {
+		f.emptyHostCheck = value == ""
+	}
 	known, err := f.extra.set(name, value)
 	if !known {
 		return problem(Property, "%q is no setting of a connection; 'millrace profile settings' lists them", name)
@@ -92,9 +95,14 @@ func (f *Flags) Text(name string) string {
 	return f.flag.Shown()[name]
 }
 
-// Over is base with the settings of the command line laid over it; the environment has no part.
+// Over is base with the settings of the command line laid over it; the environment has no part. Here an empty
+// value always removes a setting: who wants the check of host names back must not get it turned off.
 func (f *Flags) Over(base Settings) (Settings, error) {
-	return merge(base, f.named, f.file, f.extra, f.flag), f.err
+	s := merge(base, f.named, f.file, f.extra, f.flag)
+	if f.emptyHostCheck {
+		delete(s, hostCheck)
+	}
+	return s, f.err
 }
 
 // Open is the profile of the command line, with secrets and nothing else from the environment: a load

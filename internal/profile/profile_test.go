@@ -89,6 +89,16 @@ func TestStrongerSourcesWin(t *testing.T) {
 	}
 }
 
+func TestAnEmptyValueRemovesTheHostCheckSetting(t *testing.T) {
+	for value, want := range map[string]string{"": "", "none": "none"} {
+		var f Flags
+		_ = f.Set(Property, hostCheck+"="+value) // Over tells
+		if s, err := f.Over(Settings{hostCheck: "none"}); err != nil || s[hostCheck] != want {
+			t.Errorf("%q: %v, %v", value, s, err)
+		}
+	}
+}
+
 func TestStore(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	want := Settings{"password": " a\\b\nuser=ü ", hostCheck: "none"}
