@@ -190,7 +190,7 @@ func (c *Core) figuresOf(apis int) status.Core {
 	s.CommitSize, s.CommitLatency = st.CommitSize, st.CommitTime
 	s.SegmentBytes = st.Flushed
 	s.Copied.Tail, s.Copied.Journal = st.TailCopied, st.Copied
-	s.JournalBacklog, s.JournalLimit = st.JournalUsed, st.JournalTotal
+	s.JournalBacklog, s.JournalLimit = st.JournalUsed, st.JournalLimit
 	s.CacheBytes, s.CacheLimit = st.CacheBytes, c.cfg.CacheBytes/int64(c.cfg.Journals)
 	s.Partitions, s.Waits = st.Logs, st.Waits
 	s.Producers = status.Producers(st.Producers)

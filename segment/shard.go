@@ -102,6 +102,7 @@ type shared struct {
 type Stats struct {
 	journal.Stats
 	JournalUsed  int64 // bytes of journal files that wait for a checkpoint
+	JournalLimit int64 // that JournalTotal may grow to
 	JournalTotal int64
 	CacheBytes   int64 // memory of chunks that are written
 	DirtyBytes   int64 // bytes that are not yet in segments
@@ -527,6 +528,7 @@ func (s *Shard) Stats() Stats {
 	st := s.stats
 	st.Stats = s.j.Stats()
 	st.JournalTotal, st.JournalUsed = s.j.Size()
+	st.JournalLimit = s.j.Limit()
 	st.CacheBytes, st.TailCopied = s.mem.bytes, s.mem.copied
 	st.OpenFiles, st.Waits = s.files.open, s.waits.since != 0 || s.hanging.told
 	st.Cleaner, st.readStats, st.Producers = s.clean.stats, s.rd.stats, s.producers.Stats()

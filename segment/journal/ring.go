@@ -113,6 +113,9 @@ func (j *Journal) Position() (name string, off int64) {
 // Size is what all files hold, and what of it waits for a checkpoint.
 func (j *Journal) Size() (total, used int64) { return j.total, j.usedSize }
 
+// Limit is what its files may come to hold.
+func (j *Journal) Limit() int64 { return max(j.total, j.o.Max) }
+
 // Short says that a checkpoint is due, to give files back.
 func (j *Journal) Short() bool {
 	return len(j.used) > 0 && (2*j.usedSize > j.total || j.Exhausted())
