@@ -77,7 +77,8 @@ groups:
         expr: >-
           increase(kafka_controller_controllerstats_uncleanleaderelections_total{job="millrace"}[15m]) > 0
           or (kafka_controller_controllerstats_uncleanleaderelections_total{job="millrace"} > 0
-            unless kafka_controller_controllerstats_uncleanleaderelections_total{job="millrace"} offset 15m)
+            unless kafka_controller_controllerstats_uncleanleaderelections_total{job="millrace"} offset 15m
+            and on (instance) millrace_uptime_seconds{job="millrace"} < 900)
         labels: {severity: critical}
         annotations:
           summary: "A replica that was not in sync became leader: records may be lost."

@@ -9,6 +9,10 @@ cd "$1"
 shift
 
 certificate() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc "$@"; }
+if [ -e ca.crt ] && [ ! -e ca.key ]; then
+	echo "$0: ca.crt is here without its ca.key: bring that back, or remove both to have all trust a new authority" >&2
+	exit 1
+fi
 [ -e ca.key ] || certificate -days 3650 -subj "/CN=Millrace CA" -keyout ca.key -out ca.crt \
 	-addext keyUsage=critical,keyCertSign,cRLSign
 for secret in peer.secret admin.password operator.token monitor.token; do
