@@ -215,7 +215,7 @@ func removeLeftovers(left []workload.Workload, runs []*result.Run) {
 	made := madeBy(runs)
 	for i := range left {
 		w := &left[i]
-		if !w.Delete {
+		if !w.Delete || w.Create { // one that creates removes only its own
 			continue
 		}
 		var names []string

@@ -36,7 +36,7 @@ type sweepOptions struct {
 }
 
 // inherited are the options of a load that all steps of a sweep share.
-var inherited = []string{"brokers", "topic", "topic-config", "replication", "client", "threads", "seed", "arrival",
+var inherited = []string{"brokers", "topic", "topic-config", "client", "threads", "seed", "arrival",
 	"codec", "random-bytes", "warmup", "duration", "interval", "broker-pid", "admin", "linger", "idempotence",
 	"tls", "tls-ca", "tls-cert", "tls-key", "tls-server-name", "tls-insecure", "sasl", "user", "password",
 	"profile", "command-config", "property", "token-file", "admin-token-file"}

@@ -16,6 +16,10 @@ type Explainer interface {
 // explain serves one request at a time, and then leaves the cores alone for as long: each takes a snapshot (I3).
 func explain(e Explainer) http.HandlerFunc {
 	turn := make(chan struct{}, 1)
+	inTurn := func(group string) (*status.GroupState, error) {
+		defer func(began time.Time) { time.AfterFunc(time.Since(began), func() { <-turn }) }(time.Now())
+		return e.Explain(group)
+	}
 	return func(w http.ResponseWriter, r *http.Request) {
 		select {
 		case turn <- struct{}{}:
@@ -23,9 +27,7 @@ func explain(e Explainer) http.HandlerFunc {
 			answer(w, http.StatusServiceUnavailable, refusal{r.Context().Err().Error()})
 			return
 		}
-		began := time.Now()
-		s, err := e.Explain(r.PathValue("group"))
-		time.AfterFunc(time.Since(began), func() { <-turn })
+		s, err := inTurn(r.PathValue("group"))
 		switch {
 		case errors.Is(err, ErrNotThere):
 			answer(w, http.StatusNotFound, refusal{err.Error()})

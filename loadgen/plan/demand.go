@@ -219,10 +219,10 @@ func perMessage(f *Fit, c Config, replication int) Interval {
 	follower := c
 	follower.FanOut = 0
 	lead, follow := f.Predict(c), f.Predict(follower)
-	if extra := c.FanOut; !readsMeasured(f) && extra > 0 {
-		// What is read once is taken to cost what its bytes cost to write.
-		share := f.PerByte * c.Bytes() / dot(f.weights(), c.base())
-		lead = lead.Scale(1 + float64(extra)*share)
+	if had := f.to["fan-out"]; !readsMeasured(f) && float64(c.FanOut) > had {
+		// What is read once is taken to cost what its bytes cost to write. PerByte has the sweep's readers in it.
+		share := f.PerByte * c.Bytes() / dot(f.weights(), c.base()) / (1 + had)
+		lead = lead.Scale(1 + (float64(c.FanOut)-had)*share)
 	}
 	out := Interval{Value: lead.Value + float64(replication-1)*follow.Value,
 		Low:  lead.Low + float64(replication-1)*follow.Low,

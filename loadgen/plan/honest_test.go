@@ -61,6 +61,10 @@ func TestOneFanOutMakesNothingFree(t *testing.T) {
 		if truth := newWorld(1).capacity(a.Config); a.PerHost.Value > truth || a.HostCores != 16 {
 			t.Errorf("swept with %d: a host of %d cores takes %.0f, in truth %.0f", fanOut, a.HostCores, a.PerHost.Value, truth)
 		}
+		d.FanOut = fanOut
+		if a, err = m.Plan(d); err != nil || math.Abs(a.PerHost.Value/newWorld(1).capacity(a.Config)-1) > 0.15 {
+			t.Errorf("swept and planned with %d: %+v, %v", fanOut, a, err)
+		}
 	}
 }
 

@@ -158,6 +158,7 @@ func TestLeadersMoveWhileMessagesLinger(t *testing.T) {
 	s := startStub(t, stub.Options{Listen: []string{"127.0.0.1:0", "127.0.0.1:0"}})
 	w := load(workload.Produce, s)
 	w.Warmup, w.Duration, w.Connections = 0, 3*time.Second, 4
+	w.Batch.Records = 32
 	w.Rate, w.Linger = workload.Rate{PerSecond: 400}, 300*time.Millisecond
 	r := mustRun(t, w, stub.Step{When: stub.Served, Do: func() { s.Lead("load", 0, 1) }})
 	refused, unsent := int64(0), int64(0)

@@ -137,7 +137,6 @@ func (s *Scan) read(ctx context.Context, cl *kgo.Client, p *pass, at int64) erro
 		if err != nil {
 			return err
 		}
-		s.left, s.Bytes = s.left-len(data), s.Bytes+len(data)
 		before := at
 		for at < p.End && s.wants(p) {
 			v, _, err := batch.Next(data)
@@ -146,7 +145,7 @@ func (s *Scan) read(ctx context.Context, cl *kgo.Client, p *pass, at int64) erro
 			} else if v.BaseOffset() >= p.End { // what lay before it is compacted
 				return nil
 			}
-			data = data[len(v):]
+			data, s.left, s.Bytes = data[len(v):], s.left-len(v), s.Bytes+len(v)
 			at, p.lowest = max(at, s.batch(ctx, v, p)), min(p.lowest, v.BaseOffset())
 			s.next[p.Partition] = max(s.next[p.Partition], at)
 			if ctx.Err() != nil {
