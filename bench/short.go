@@ -138,8 +138,13 @@ func readBehind(ctx context.Context, c *record.Experiment, _ *record.Load, v *re
 		return nil, err
 	}
 	workspace.Rest(ctx, c.Settle, c.Patience)
-	return c.Load(ctx, v, shortFile, "behind", "--from", strconv.Itoa(round*offsets),
-		"--to", strconv.Itoa((round+1)*offsets))
+	span := []string{"--from", strconv.Itoa(round * offsets), "--to", strconv.Itoa((round + 1) * offsets)}
+	if v.JVM { // into its page cache: a host that reclaims idle pages would leave it there in some rounds only
+		if err := failure(c.Load(ctx, v, shortFile, "behind", span...)); err != nil {
+			return nil, err
+		}
+	}
+	return c.Load(ctx, v, shortFile, "behind", span...)
 }
 
 // written makes what is read, once per start, and warms a JVM on the path that is measured.
