@@ -147,13 +147,10 @@ func (s *Shard) choose() {
 		state = s.judge(best, false) // a walk over many logs takes turns, in which it may have lost segments
 	}
 	if !state.Due {
-		if c.queued {
-			c.queued = false
-			s.shared.cleaners.withdraw(s.core)
-		}
+		s.shared.cleaners.withdraw(&c.queued)
 		return
 	}
-	if c.queued = !s.shared.cleaners.take(s.core, c.cfg.Threads); !c.queued {
+	if s.shared.cleaners.take(s.core, c.cfg.Threads, &c.queued) {
 		s.startRound(best, state)
 	}
 }
@@ -165,28 +162,34 @@ func (s *Shard) cleanable(l *Log) bool {
 // cleaners is what the shards' cleaners have in common.
 type cleaners struct {
 	running atomic.Int32  // rounds, of all cores
-	waiting atomic.Uint64 // cores that asked in vain, by bit
+	waiting atomic.Int32  // cores that asked in vain
 	last    atomic.Int32  // core that began the last round
 	gen     atomic.Uint64 // of the last new segment
 }
 
 // withdraw says that a core which asked in vain needs none any more. The last one would give way to it for ever.
-func (c *cleaners) withdraw(core int) { c.waiting.And(^(uint64(1) << (core % 64))) }
-
-// take asks for one of the broker's cleaners. Whoever had one last gives way to a core
-// that asked in vain.
-func (c *cleaners) take(core, most int) bool {
-	bit := uint64(1) << (core % 64)
-	free := c.waiting.Load()&^bit == 0 || c.last.Load() != int32(core)
-	if free && c.running.Add(1) > int32(max(most, 1)) {
-		c.running.Add(-1)
-		free = false
+func (c *cleaners) withdraw(queued *bool) {
+	if *queued {
+		*queued = false
+		c.waiting.Add(-1)
 	}
-	if !free {
-		c.waiting.Or(bit)
+}
+
+// take asks for one of the broker's cleaners; queued is the core's own note that it asked in vain. Whoever had one
+// last gives way to such a core.
+func (c *cleaners) take(core, most int, queued *bool) bool {
+	if !*queued {
+		*queued = true
+		c.waiting.Add(1)
+	}
+	if c.waiting.Load() > 1 && c.last.Load() == int32(core) {
 		return false
 	}
-	c.waiting.And(^bit)
+	if c.running.Add(1) > int32(max(most, 1)) {
+		c.running.Add(-1)
+		return false
+	}
+	c.withdraw(queued)
 	c.last.Store(int32(core))
 	return true
 }

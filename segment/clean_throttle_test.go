@@ -202,14 +202,14 @@ func TestCleanerIsNotKeptForWhoNeedsNone(t *testing.T) {
 	w := cleanOne(t, cfg)
 	s, l := w.shards[0], w.log(w.keys[0])
 	all, other := &s.shared.cleaners, 1
-	all.take(other, 1)
+	all.take(other, 1, new(bool))
 	s.ConfigureCleaner(cfg)
 	for !s.clean.queued {
 		w.elapse(time.Second)
 	}
 	s.Configure(l, DefaultConfig())
 	w.elapse(time.Second)
-	if all.running.Add(-1); !all.take(other, 1) {
+	if all.running.Add(-1); !all.take(other, 1, new(bool)) {
 		t.Error("the other core waits for ever")
 	}
 	w.stop()
@@ -219,21 +219,23 @@ func TestCleanerIsNotKeptForWhoNeedsNone(t *testing.T) {
 // one that asked in vain.
 func TestCleanersTakeTurns(t *testing.T) {
 	var c cleaners
-	if !c.take(0, 1) || c.take(1, 1) || c.take(0, 1) {
+	var queued [65]bool
+	take := func(core, most int) bool { return c.take(core, most, &queued[core]) }
+	if !take(0, 1) || take(64, 1) || take(0, 1) {
 		t.Fatal("more than one at a time")
 	}
 	c.running.Add(-1)
-	if c.take(0, 1) {
+	if take(0, 1) {
 		t.Fatal("the same again, though another waits")
 	}
-	if !c.take(1, 1) {
+	if !take(64, 1) {
 		t.Fatal("not the one that waited")
 	}
 	c.running.Add(-1)
-	if !c.take(0, 1) {
+	if !take(0, 1) {
 		t.Fatal("and back")
 	}
-	if !c.take(1, 2) || c.take(2, 2) {
+	if !take(64, 2) || take(2, 2) {
 		t.Fatal("two of two")
 	}
 }
