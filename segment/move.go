@@ -162,7 +162,7 @@ func (s *Shard) unused(l *Log) bool {
 	return !slices.Contains(k.starts, l) &&
 		!slices.ContainsFunc(k.removed, func(g *seg) bool { return g.log == l }) &&
 		!slices.ContainsFunc(s.clean.removal, func(r replaced) bool { return r.log == l }) &&
-		!l.busy() && !s.rd.reads(l)
+		!l.busy() && !s.rd.reads(l) && !s.removes(l)
 }
 
 // moveResult is what the job of a move answers.

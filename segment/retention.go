@@ -318,7 +318,17 @@ func (s *Shard) startRemoval(segs []*seg, run func() removal.Left) {
 	s.job(jobRemove, segs, func() any { return run() })
 }
 
-// removed takes its answer.
+// removes says that such a job has segments of the log: it takes whatever has their names when it runs.
+func (s *Shard) removes(l *Log) bool {
+	for job := range s.jobs.All {
+		if segs, ok := job.arg.([]*seg); ok && slices.ContainsFunc(segs, func(g *seg) bool { return g.log == l }) {
+			return true
+		}
+	}
+	return false
+}
+
+// removed takes the answer of such a job.
 func (s *Shard) removed(segs []*seg, l removal.Left) {
 	k := &s.retention
 	k.renaming--

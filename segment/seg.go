@@ -2,6 +2,7 @@ package segment
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"millrace/internal/clock"
 	"millrace/internal/list"
@@ -90,6 +91,8 @@ type segFile struct {
 	mends        uint8  // counts how often the files beside it were built anew
 	inCheckpoint uint64 // number of the first checkpoint that has the segment as sealed, 0: none
 	activeIn     uint64 // and of the first that has it as active, with a file
+
+	cut atomic.Bool // see beside.Log.Cut
 }
 
 // filePin is a segment's open file. It is closed when nobody has used it for long
@@ -178,6 +181,7 @@ func (g *seg) sideReader() beside.Reader {
 			}
 		}
 	}
+	log.Cut = &g.cut
 	return g.side.Reader(g.log.dir(), log)
 }
 

@@ -214,6 +214,7 @@ func (s *Shard) loadTruncated(c *truncation) {
 	byBase := func(x manifest.Segment, base int64) int { return cmp.Compare(x.Base, base) }
 	for _, g := range l.segs {
 		g.gone = true
+		g.cut.Store(true)
 		s.rd.forget(g)
 		if _, stays := slices.BinarySearchFunc(r.Segments, g.base, byBase); stays {
 			if g.fd.pins == 0 {

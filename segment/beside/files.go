@@ -1,6 +1,8 @@
 package beside
 
 import (
+	"sync/atomic"
+
 	"millrace/internal/bulk"
 	"millrace/protocol/batch"
 	"millrace/segment/checksum"
@@ -48,6 +50,8 @@ type Log struct {
 	Interval int64  // index.interval.bytes
 	Sealed   bool   // it is not appended to any more,
 	Finished bool   // and is wholly in its file
+
+	Cut *atomic.Bool // is set when a truncation has made the files those of another log; may be nil
 }
 
 // New begins a segment that has no files yet.

@@ -268,6 +268,9 @@ func (r *Reader) rebuild(owners *partdir.Owners, files vfs.FS, p Purpose, l *Loa
 	edits := f.Whole(r.log.ID, &now)
 	l.offsets, l.sums = nil, checksum.TableOf(r.log.ID, f.sums.Pieces())
 	err = owners.In(files, r.place.Dir, r.place.Topic, false, func() error {
+		if r.log.Cut != nil && r.log.Cut.Load() { // who writes later opens the files under this lock
+			return partdir.ErrReplaced
+		}
 		for _, e := range edits {
 			if err := files.WriteFile(r.place.File(e.Ending), e.Data); err != nil {
 				return err
