@@ -47,12 +47,13 @@ func (r *Runtime) awaitCommitted(p *part, end int64, pause time.Duration) {
 // Pause stops what the runtime does with a partition's log and snapshot, until Leave or Resume:
 // batches wait. False: something is still under way, ask again.
 func (r *Runtime) Pause(partition int32) bool {
+	writes := r.snaps.of != nil && r.snaps.of.index == partition // also for a load that was given up since
 	p := r.parts[partition]
 	if p == nil {
-		return true
+		return !writes
 	}
 	p.paused = p.ready // one that loads has to come to its end
-	return p.ready && p.flying == 0 && r.snaps.of != p
+	return p.ready && p.flying == 0 && !writes
 }
 
 // Resume goes on with a partition that stays.

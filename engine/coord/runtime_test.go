@@ -493,3 +493,21 @@ func TestRuntimeSnapshotsBesideDamage(t *testing.T) {
 		t.Errorf("the other's snapshot covers %d records, after %d reads of the damage", a.parts[1].covered, w.logs[0].read)
 	}
 }
+
+// Two cores would write one file: the snapshot of a partition that was given up holds its move, too.
+func TestPauseWaitsForTheSnapshotOfAnEarlierLoad(t *testing.T) {
+	w := newWorld(t)
+	w.logs[0].store(0, "x", make([]byte, 3000))
+	w.run(time.Millisecond)
+	a := w.node()
+	a.own(0)
+	for i := 0; a.snaps.of == nil && i < 100; i++ {
+		w.step(1)
+	}
+	if a.Leave(0, false); a.Pause(0) {
+		t.Error("it may move")
+	}
+	if w.run(time.Second); !a.Pause(0) {
+		t.Error("it may never move")
+	}
+}
