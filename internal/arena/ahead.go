@@ -110,10 +110,9 @@ func mapHuge(size uintptr) []byte {
 	if err != nil {
 		return nil
 	}
-	skip := -uintptr(raw) % hugePage
-	if skip > 0 {
-		_ = unix.MunmapPtr(raw, skip)
-	}
+	// The upper end is kept, which touches the last mapping and becomes one with it: a process may have 65 530.
+	skip := hugePage - uintptr(raw)%hugePage
+	_ = unix.MunmapPtr(raw, skip)
 	base := unsafe.Add(raw, skip)
 	if rest := hugePage - skip; rest > 0 {
 		_ = unix.MunmapPtr(unsafe.Add(base, size), rest)

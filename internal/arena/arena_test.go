@@ -1,10 +1,14 @@
 package arena
 
 import (
+	"bytes"
 	"math"
 	"math/rand/v2"
+	"os"
 	"testing"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestSizesAndAlignment(t *testing.T) {
@@ -361,5 +365,24 @@ func TestGrow(t *testing.T) {
 	p.Release(b)
 	if err := p.Close(); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// With a mapping for each step the kernel's limit on them (vm.max_map_count) would come at 512 GiB.
+func TestGrowthTakesFewMappings(t *testing.T) {
+	mappings := func() int {
+		b, err := os.ReadFile("/proc/self/maps")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return bytes.Count(b, []byte("\n"))
+	}
+	before := mappings()
+	for range 500 {
+		mem := mapHuge(aheadSlabs * slabSize)
+		defer unix.MunmapPtr(unsafe.Pointer(&mem[0]), uintptr(len(mem)))
+	}
+	if n := mappings() - before; n > 100 {
+		t.Errorf("%d mappings for 500 steps", n)
 	}
 }
