@@ -237,7 +237,7 @@ func (s *Set) pace(cn *Conn, span clock.Instant, short bool) {
 	if cn == s.large.first && s.large.short {
 		patience = eldestStall
 	}
-	slowest := stalledAfter + framePace*clock.Instant(have)/clock.Instant(cn.in.need)
+	slowest := stalledAfter + clock.Instant(float64(framePace)*float64(have)/float64(cn.in.need)) // beyond int64
 	switch {
 	case f.stall > limit:
 		s.dismiss(cn, "a large request does not come on",
