@@ -95,6 +95,17 @@ func TestBrowsingIsBounded(t *testing.T) {
 	if page := v.want(200, "GET /topic/messages?name=t&from=6", "12.6 MB"); len(page) > 64<<10 {
 		t.Errorf("a page of %d bytes", len(page))
 	}
+	v.do("create-topic", "", "topic", "wide", "--partitions", "8")
+	cl = client(t, b.Addr, kgo.ProducerBatchCompression(kgo.ZstdCompression()),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	for p := range int32(8) {
+		for i := 0; p == 0 && i < 7; i++ {
+			must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "wide", Value: make([]byte, 12<<20)}).FirstErr())
+		}
+		last := &kgo.Record{Topic: "wide", Partition: p, Value: fmt.Append(nil, "the newest of ", p)}
+		must(t, cl.ProduceSync(t.Context(), last).FirstErr())
+	}
+	v.want(200, "GET /topic/messages?name=wide", "the newest of 0")
 }
 
 // A broker whose figures are missing must not look like one without trouble, at any tick of a live page.

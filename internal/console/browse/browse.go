@@ -25,8 +25,9 @@ import (
 // The bounds of one run.
 const (
 	timeMax    = 5 * time.Second
-	bytesMax   = 64 << 20 // read and inflated
+	bytesMax   = 64 << 20 // looked at and inflated
 	batchMax   = 16 << 20 // inflated
+	firstBytes = 1 << 20  // of the first step backwards
 	keptMax    = 16 << 20 // bytes of the result
 	headersMax = 1000     // of a record: each costs far more here than in its batch
 	searched   = 100_000  // of the newest records, by a filter
@@ -111,7 +112,7 @@ func (s *Scan) Run(ctx context.Context, client []kgo.Opt) error {
 }
 
 // partition reads one of so many. The newest are read backwards, in steps that grow, so that a limit leaves out older
-// ones. With many partitions a step costs more than its bytes, and the first is longer.
+// ones. With many partitions a step costs more than its bytes: the first is longer once records are known to be small.
 func (s *Scan) partition(ctx context.Context, cl *kgo.Client, span cli.Span, among int) error {
 	if span.Leader < 0 {
 		return kerr.LeaderNotAvailable
@@ -120,7 +121,8 @@ func (s *Scan) partition(ctx context.Context, cl *kgo.Client, span cli.Span, amo
 	if s.From != "" {
 		return s.read(ctx, cl, p, p.From)
 	}
-	for step := int64(among); p.From < p.End && p.wanted > 0 && s.left > 0; step *= 4 {
+	first := max(min(among, firstBytes*s.Seen/max(s.Bytes, 1)), 1)
+	for step := int64(first); p.From < p.End && p.wanted > 0 && s.left > 0; step *= 4 {
 		p.lowest = max(p.End-step, p.From)
 		if err := s.read(ctx, cl, p, p.lowest); err != nil {
 			return err

@@ -83,7 +83,8 @@ func serialized(t *testing.T, name, text string) schema {
 func TestSchemasThatAreDearToLink(t *testing.T) {
 	long := strings.Repeat("n", 10_000)
 	for _, text := range []string{`package:"` + long + `" message_type{name:"A"}`, `service{name:"` + long + `"}`,
-		`message_type{name:"A" nested_type{name:"` + long + `"}}`} {
+		`message_type{name:"A" nested_type{name:"` + long + `"}}`, `package:"a` + strings.Repeat(".a", 200) + `"`,
+		`message_type{name:"A" field{name:"f" number:1 type_name:"b` + strings.Repeat(".b", 200) + `"}}`} {
 		if _, err := protobuf([]schema{serialized(t, "", text)}); err == nil {
 			t.Errorf("%.40s is taken", text)
 		}
@@ -106,6 +107,11 @@ func TestTypesThatAreMissingAreNamed(t *testing.T) {
 		message_type{name:"A" field{name:"price" number:1 type:TYPE_MESSAGE type_name:".google.type.Money"}}`)})
 	if err != nil || !strings.Contains(c.kind, "without the values of google.type.Money") {
 		t.Error(c.kind, err)
+	}
+	c, _ = protobuf([]schema{serialized(t, "", `syntax:"proto3" dependency:"google/protobuf/any.proto"
+		message_type{name:"A" field{name:"any" number:1 type:TYPE_MESSAGE type_name:".google.protobuf.Any"}}`)})
+	if _, err := c.toJSON([]byte("\x00\x0a\x03\x0a\x01x")); !strings.Contains(fmt.Sprint(err), "google.protobuf.Any") {
+		t.Error(err)
 	}
 }
 

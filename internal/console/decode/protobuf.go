@@ -32,7 +32,9 @@ func protobuf(schemas []schema) (c codec, err error) {
 	c.toJSON = func(b []byte) (plain []byte, err error) {
 		defer func() { // the library panics on a type that has a well-known name and other fields
 			if recover() != nil {
-				err = errPayload
+				if err = errPayload; missing != nil { // as what stands in for one that is missing has
+					err = fmt.Errorf("the schema registry has not given %s", strings.Join(missing, ", "))
+				}
 			}
 		}()
 		in, list := input{b: b}, file.Messages()
@@ -103,7 +105,8 @@ func link(schemas []schema) (file protoreflect.FileDescriptor, missing []string,
 			return nil, nil, errors.New("the schema registry does not serve format=serialized")
 		}
 		d.Name = proto.String(cmp.Or(s.name, "."))
-		if longestScope(len(d.GetPackage()), d.MessageType, d.Service) > scopeMax || !reached.add(&d) {
+		if longestScope(len(d.GetPackage()), d.MessageType, d.Service) > scopeMax || !reached.add(&d) ||
+			!namesAreShort(d.ProtoReflect()) {
 			return nil, nil, errors.New("its names are too long, or its imports too many")
 		}
 		if file, err = (protodesc.FileOptions{AllowUnresolvable: true}).New(&d, files); err != nil {
@@ -132,9 +135,10 @@ func appendUnknown(names []string, messages protoreflect.MessageDescriptors) []s
 }
 
 // The library copies the full name of a scope for all that is declared in it, and follows public imports along every
-// path: a small schema could take gigabytes, or years.
+// path, and tries each part of a name in each part of its scope: a small schema could take gigabytes, or years.
 const (
 	scopeMax = 512 // bytes
+	partsMax = 32  // of a name
 	pathsMax = 10_000
 )
 
@@ -149,6 +153,26 @@ func longestScope(outer int, messages []*descriptorpb.DescriptorProto,
 		longest = max(longest, outer+1+len(s.GetName()))
 	}
 	return longest
+}
+
+// namesAreShort says so of the package and of the types that are referred to, in a file's descriptor or a part of it.
+func namesAreShort(m protoreflect.Message) bool {
+	for f, v := range m.Range {
+		switch f.Name() {
+		case "package", "type_name", "extendee", "input_type", "output_type":
+			if name := v.String(); len(name) > 2*scopeMax || strings.Count(name, ".") > partsMax {
+				return false
+			}
+		}
+		if f.IsList() && f.Message() != nil {
+			for i := range v.List().Len() {
+				if !namesAreShort(v.List().Get(i).Message()) {
+					return false
+				}
+			}
+		}
+	}
+	return true
 }
 
 // imports counts the paths that linking follows.
