@@ -156,7 +156,8 @@ func (s *scenarioRun) loads(cmd *cobra.Command, file *workload.Scenario) error {
 	reached := map[string]float64{}
 	var runs []*result.Run
 	bad, code, left := 0, exitVoid, file.Loads
-	defer func() { removeLeftovers(left, runs) }()
+	var failed []workload.Workload // before they began
+	defer func() { removeLeftovers(append(failed, left...), runs) }()
 	for len(left) > 0 {
 		w := &left[0]
 		if !s.json {
@@ -169,7 +170,9 @@ func (s *scenarioRun) loads(cmd *cobra.Command, file *workload.Scenario) error {
 			spareTopics(w, runs)
 		}
 		r, err := s.output.run(cmd.Context(), w)
-		if left = left[1:]; r != nil {
+		if left = left[1:]; r == nil {
+			failed = append(failed, *w)
+		} else {
 			runs = append(runs, r)
 			if r.Seconds > 0 && r.Partial == "" {
 				reached[w.Name] = float64(r.Messages()) / r.Seconds
