@@ -96,7 +96,7 @@ func (f *Flags) Text(name string) string {
 }
 
 // Over is base with the settings of the command line laid over it; the environment has no part. Here an empty
-// value always removes a setting: who wants the check of host names back must not get it turned off.
+// value of -X always removes a setting: who wants the check of host names back must not get it turned off.
 func (f *Flags) Over(base Settings) (Settings, error) {
 	s := merge(base, f.named, f.file, f.extra, f.flag)
 	if f.emptyHostCheck {
