@@ -225,6 +225,7 @@ func (b *Broker) openStorage() error {
 		CacheBytes: b.cfg.CacheBytes / int64(n), Log: b.cfg.Log, Now: b.cfg.Clock.Now, ColdRate: b.cfg.ColdRate,
 		Serial: b.cfg.serial, OpenFiles: b.cfg.OpenFiles, LapsFrom: b.cfg.lapsFrom, ThroughMin: b.cfg.ThroughMin,
 		ProducerBytes: b.cfg.ProducerBytes / int64(n), Grace: clock.Millis(b.cfg.GraceMillis),
+		RetentionCheck:   clock.Millis(b.cfg.CheckMillis),
 		JournalRetention: clock.Millis(max(b.cfg.JournalMillis, 0)),
 	}, n, b.known())
 	if err != nil {

@@ -71,6 +71,7 @@ type Config struct {
 	ThroughMin      int    // write.through.min.bytes: as in segment.Options
 	ColdRate        int64  // cold.read.bytes.per.second: as in segment.Options
 	GraceMillis     int64  // log.initial.task.delay.ms: segment.Options.Grace
+	CheckMillis     int64  // log.retention.check.interval.ms: segment.Options.RetentionCheck
 	OpenFiles       int    // segment files of all cores that may be open; 0: storage's default
 	Journals        int    // journal.count: the first so many cores own partitions; 0: as the disk suits
 
@@ -176,6 +177,7 @@ func Defaults() Config {
 		MaxConnectionsPerIP: 1_000,
 		IdleMillis:          600_000,
 		GraceMillis:         30_000,
+		CheckMillis:         300_000,
 		StallMillis:         30_000,
 		MaxUnauthenticated:  1_000,
 		LoginMillis:         10_000,

@@ -58,6 +58,7 @@ func running(cfg *Config) map[string]string {
 		"max.connections.per.ip":                    int64(cfg.MaxConnectionsPerIP),
 		"num.partitions":                            int64(cfg.NumPartitions),
 		"log.initial.task.delay.ms":                 cfg.GraceMillis,
+		"log.retention.check.interval.ms":           cfg.CheckMillis,
 		"fetch.max.bytes":                           int64(cfg.FetchMaxBytes),
 		"max.incremental.fetch.session.cache.slots": int64(cfg.SessionSlots),
 		"offsets.topic.num.partitions":              int64(cfg.OffsetsPartitions),

@@ -108,3 +108,36 @@ func TestRetentionWaitsForTheClock(t *testing.T) {
 	}
 	r.stop()
 }
+
+// Records with old timestamps can be read for a while. A shorter retention takes others at once.
+func TestBackfilledRecordsStayForOneCheck(t *testing.T) {
+	r, cfg := newRig(t, 0), DefaultConfig()
+	r.o.RetentionCheck, cfg.RetentionMillis = 5*time.Minute, 1000
+	r.topic(1, 1, cfg)
+	r.topic(2, 1, cfg)
+	r.open()
+	old, recent := r.log(firstTP), r.log(secondTP)
+	r.put(old, makeBatch(t, 1, 100, 1, 1))
+	r.put(recent, makeBatch(t, 1, 100, r.now.Wall-5000, 1))
+	r.settle()
+	if r.elapse(4 * time.Minute); old.Marks().Start != 0 || recent.Marks().Start != 1 {
+		t.Errorf("after four minutes they begin at %d and %d", old.Marks().Start, recent.Marks().Start)
+	}
+	if r.elapse(time.Minute + retentionEvery); old.Marks().Start != 1 {
+		t.Error("it stays for good")
+	}
+	r.stop()
+}
+
+func TestRetentionLooksAsOftenAsItIsAskedTo(t *testing.T) {
+	r, cfg := newRig(t, 0), DefaultConfig()
+	r.o.RetentionCheck, cfg.RetentionMillis = time.Second, 1000
+	r.topic(1, 1, cfg)
+	r.open()
+	r.put(r.log(firstTP), makeBatch(t, 1, 100, r.now.Wall, 1))
+	r.settle()
+	if r.elapse(3 * time.Second); r.log(firstTP).Marks().Start != 1 {
+		t.Error("it is still there")
+	}
+	r.stop()
+}

@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"millrace/internal/arena"
+	"millrace/internal/clock"
 	"millrace/internal/invariant"
 	"millrace/internal/mutant"
 	"millrace/protocol"
@@ -140,7 +141,7 @@ func (l *Log) extend(g *seg, v batch.View, now int64) {
 	if g.size == 0 {
 		g.created, g.firstMax = now, v.MaxTimestamp()
 	}
-	if v.MaxTimestamp() < 0 {
+	if ts := v.MaxTimestamp(); ts < 0 || ts < now-clock.Slack {
 		g.touched = now
 	}
 	g.side.Append(v, g.size, l.cfg.IndexInterval)

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -33,9 +34,10 @@ type retention struct {
 }
 
 const (
-	// retentionEvery is how often retention looks at all logs, as Kafka's
-	// log.retention.check.interval.ms would; segments of idle logs roll with it.
+	// retentionEvery is how often retention looks at all logs, unless Options.RetentionCheck asks for more, up to
+	// retentionLeast; segments of idle logs roll with it.
 	retentionEvery = 10 * time.Second
+	retentionLeast = 100 * time.Millisecond
 	retentionLogs  = 64 // looked at per turn
 	// renamedAtOnce bounds the segments, or directories, of a job that takes their names. The next waits for its end:
 	// those of thousands of logs at once would take all helpers, and all processors.
@@ -80,7 +82,8 @@ func (s *Shard) retentionTurn() {
 			s.keepReserve()
 			s.tellHanging()
 			s.choose()
-			k.due = s.now.Mono.Add(s.clean.every())
+			asked := max(cmp.Or(s.o.RetentionCheck, retentionEvery), retentionLeast)
+			k.due = s.now.Mono.Add(min(s.clean.every(), asked))
 		}
 	}
 	if s.draining {
@@ -122,7 +125,7 @@ func (s *Shard) enforceRetention(l *Log) {
 		if g.end > l.marks.High || g.size == 0 && !g.sealed() {
 			break
 		}
-		old := byAge && now-g.newest(s.now.Wall) > l.cfg.RetentionMillis
+		old := byAge && now-g.newest(s.now.Wall) > l.cfg.RetentionMillis && !s.backfilled(g, now)
 		if l.cfg.RetentionMillis >= 0 && g.maxTime() > s.now.Wall+clock.Slack {
 			s.warnFuture(l, g)
 		}
@@ -145,6 +148,13 @@ func (s *Shard) enforceRetention(l *Log) {
 			"retention.ms", l.cfg.RetentionMillis, "retention.bytes", l.cfg.RetentionBytes)
 		s.SetStart(l, start)
 	}
+}
+
+// backfilled says that a segment's records were beyond retention when they came, and that this was lately. Kafka looks
+// every five minutes, and who replays old records relies on reading them meanwhile.
+func (s *Shard) backfilled(g *seg, now int64) bool {
+	return g.touched-g.newest(s.now.Wall)-clock.Slack > g.log.cfg.RetentionMillis &&
+		now-g.touched < s.o.RetentionCheck.Milliseconds()
 }
 
 // warnFuture says once of a log that records from the future keep it from growing old, as Kafka

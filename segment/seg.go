@@ -72,7 +72,7 @@ func (g *seg) finished() bool { return g.phase == phaseFinished }
 // segTimes are by which a segment is rolled and kept, in ms.
 type segTimes struct {
 	created  int64 // wall clock of the first append
-	touched  int64 // no batch without a timestamp was appended later; 0: not known
+	touched  int64 // no batch without a timestamp, or with an old one, was appended later; 0: not known
 	firstMax int64 // max timestamp of its first batch: rolling by time counts from it
 }
 

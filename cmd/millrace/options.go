@@ -235,6 +235,7 @@ func (s settings) limits(c *engine.Config) error {
 		number(s, "connections.max.idle.ms", &c.IdleMillis, math.MinInt64, most64),
 		number(s, setStall, &c.StallMillis, 0, most32),
 		number(s, "log.initial.task.delay.ms", &c.GraceMillis, 0, most64),
+		number(s, "log.retention.check.interval.ms", &c.CheckMillis, 1, most64),
 		number(s, "num.partitions", &c.NumPartitions, 1, most32),
 		number(s, "fetch.max.bytes", &c.FetchMaxBytes, 1024, most32),
 		number(s, "max.incremental.fetch.session.cache.slots", &c.SessionSlots, 0, most32),
