@@ -129,6 +129,23 @@ func TestBackfilledRecordsStayForOneCheck(t *testing.T) {
 	r.stop()
 }
 
+func TestBackfillWithoutEndIsDeleted(t *testing.T) {
+	r := newRig(t, 0)
+	r.o.RetentionCheck = 5 * time.Minute
+	r.topic(1, 1, DefaultConfig())
+	r.open()
+	l := r.log(firstTP)
+	for range 12 {
+		r.put(l, makeBatch(t, 1, 100, 1, 1))
+		r.settle()
+		r.elapse(time.Minute)
+	}
+	if m := l.Marks(); m.Start == 0 || m.End-m.Start < 4 {
+		t.Errorf("[%d, %d) is left", m.Start, m.End)
+	}
+	r.stop()
+}
+
 func TestRetentionLooksAsOftenAsItIsAskedTo(t *testing.T) {
 	r, cfg := newRig(t, 0), DefaultConfig()
 	r.o.RetentionCheck, cfg.RetentionMillis = time.Second, 1000

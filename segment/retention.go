@@ -125,7 +125,8 @@ func (s *Shard) enforceRetention(l *Log) {
 		if g.end > l.marks.High || g.size == 0 && !g.sealed() {
 			break
 		}
-		old := byAge && now-g.newest(s.now.Wall) > l.cfg.RetentionMillis && !s.backfilled(g, now)
+		old := byAge && now-g.newest(s.now.Wall) > l.cfg.RetentionMillis
+		old = old && !s.holdBackfill(g, now)
 		if l.cfg.RetentionMillis >= 0 && g.maxTime() > s.now.Wall+clock.Slack {
 			s.warnFuture(l, g)
 		}
@@ -150,11 +151,18 @@ func (s *Shard) enforceRetention(l *Log) {
 	}
 }
 
-// backfilled says that a segment's records were beyond retention when they came, and that this was lately. Kafka looks
-// every five minutes, and who replays old records relies on reading them meanwhile.
-func (s *Shard) backfilled(g *seg, now int64) bool {
-	return g.touched-g.newest(s.now.Wall)-clock.Slack > g.log.cfg.RetentionMillis &&
-		now-g.touched < s.o.RetentionCheck.Milliseconds()
+// holdBackfill says that a segment stays for its records having come late, and lately. Kafka looks every five minutes,
+// and who replays old records relies on reading them meanwhile. So that more of them do not hold it for good, it is
+// closed in time.
+func (s *Shard) holdBackfill(g *seg, now int64) bool {
+	came, stay := max(g.touched, g.created), s.o.RetentionCheck.Milliseconds()
+	if came-g.newest(s.now.Wall) <= clock.Slack || now-came >= stay {
+		return false
+	}
+	if !g.sealed() && now-g.created >= stay {
+		g.log.closeSegment()
+	}
+	return true
 }
 
 // warnFuture says once of a log that records from the future keep it from growing old, as Kafka
