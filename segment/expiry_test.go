@@ -146,6 +146,32 @@ func TestBackfillWithoutEndIsDeleted(t *testing.T) {
 	r.stop()
 }
 
+// A restart forgets when the last record came; a clock that was a year ahead holds nothing for a year.
+func TestBackfillAcrossRestartsAndClocks(t *testing.T) {
+	for _, ahead := range []int64{0, 365 * day.Milliseconds()} {
+		r := newRig(t, 0)
+		r.o.RetentionCheck = 5 * time.Minute
+		r.topic(1, 1, DefaultConfig())
+		r.now.Wall += ahead
+		r.open()
+		for range 4 {
+			r.put(r.log(firstTP), makeBatch(t, 1, 100, 1, 1))
+			r.settle()
+			r.elapse(time.Minute)
+		}
+		r.stop()
+		r.now.Wall -= ahead
+		r.open()
+		if r.elapse(2 * time.Minute); (r.log(firstTP).Marks().Start == 0) != (ahead == 0) {
+			t.Errorf("%d ms ahead: %+v", ahead, r.log(firstTP).Marks())
+		}
+		if r.elapse(5 * time.Minute); r.log(firstTP).Marks().Start != 4 {
+			t.Errorf("%d ms ahead: they stay", ahead)
+		}
+		r.stop()
+	}
+}
+
 func TestRetentionLooksAsOftenAsItIsAskedTo(t *testing.T) {
 	r, cfg := newRig(t, 0), DefaultConfig()
 	r.o.RetentionCheck, cfg.RetentionMillis = time.Second, 1000

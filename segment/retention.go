@@ -126,7 +126,7 @@ func (s *Shard) enforceRetention(l *Log) {
 			break
 		}
 		old := byAge && now-g.newest(s.now.Wall) > l.cfg.RetentionMillis
-		old = old && !s.holdBackfill(g, now)
+		old = old && !s.holdBackfill(g)
 		if l.cfg.RetentionMillis >= 0 && g.maxTime() > s.now.Wall+clock.Slack {
 			s.warnFuture(l, g)
 		}
@@ -154,9 +154,15 @@ func (s *Shard) enforceRetention(l *Log) {
 // holdBackfill says that a segment stays for its records having come late, and lately. Kafka looks every five minutes,
 // and who replays old records relies on reading them meanwhile. So that more of them do not hold it for good, it is
 // closed in time.
-func (s *Shard) holdBackfill(g *seg, now int64) bool {
-	came, stay := max(g.touched, g.created), s.o.RetentionCheck.Milliseconds()
-	if came-g.newest(s.now.Wall) <= clock.Slack || now-came >= stay {
+func (s *Shard) holdBackfill(g *seg) bool {
+	now, came, stay := s.now.Wall, max(g.touched, g.created), s.o.RetentionCheck.Milliseconds()
+	if s.full || stay == 0 || came-g.newest(now) <= clock.Slack || came-now > clock.Slack { // or the clock was ahead
+		return false
+	}
+	if g.touched == 0 { // it was made of its record, which has the first arrival alone
+		came += stay
+	}
+	if now-came >= stay {
 		return false
 	}
 	if !g.sealed() && now-g.created >= stay {

@@ -45,8 +45,8 @@ type Options struct {
 	// Grace is for how long nothing is deleted for its age after a start on a directory with records: the wall clock
 	// may yet have to be set.
 	Grace time.Duration
-	// RetentionCheck is log.retention.check.interval.ms: retention looks at least so often, and records that come
-	// over a minute after their timestamp stay for so long. 0: it looks when it will, and none stays.
+	// RetentionCheck is log.retention.check.interval.ms: retention looks at least so often, and a segment whose
+	// records all came over a minute late stays for so long. 0: it looks when it will, and none stays.
 	RetentionCheck time.Duration
 	// JournalRetention is for how long copies of records may stay in journal, checkpoints and manifest; 0: any time.
 	JournalRetention time.Duration

@@ -222,6 +222,7 @@ func (n *node) config() engine.Config {
 	cfg.Static = map[string]string{
 		"log.cleaner.backoff.ms": "200", "log.cleaner.dedupe.buffer.size": "65536", raftmeta.MinInSync: "2",
 		"replica.lag.time.max.ms": "300", "log.retention.check.interval.ms": "200"}
+	cfg.CheckMillis = 200
 	maps.Copy(cfg.Static, groupSettings())
 	cfg.Groups.InitialRebalanceDelayMs, cfg.Groups.MinSessionTimeoutMs = 10, classicTimeout
 	cfg.MemoryBytes, cfg.CacheBytes = int64(cfg.Cores)*(32<<20), int64(cfg.Cores)<<(12+rng.IntN(9))
