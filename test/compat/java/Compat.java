@@ -358,6 +358,10 @@ public class Compat {
                 equal(a.describeConsumerGroups(List.of(group)).all().get().get(group).members()
                         .size(), 1, "members of the group");
             }
+            if (System.getenv("ROLLING") != null) { // a LeaveGroup that meets a restart is not sent again
+                eventually("the member is gone", () -> a.describeConsumerGroups(List.of(group)).all().get()
+                        .get(group).members().isEmpty());
+            }
             check(a.listConsumerGroups().all().get().stream()
                     .anyMatch(g -> g.groupId().equals(group)), "the group is not listed");
             var kept = a.listConsumerGroupOffsets(Map.of(group, new ListConsumerGroupOffsetsSpec()))
