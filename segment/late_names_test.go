@@ -70,14 +70,11 @@ func TestLateRebuildSparesWhatCameAfterACut(t *testing.T) {
 	cfg.SegmentBytes, r.use, r.o.CacheBytes = 2<<20, files, 1
 	r.topic(1, 1, cfg)
 	r.open()
-	grow := func(batches int, seed uint64) {
-		for range batches {
-			r.put(r.log(firstTP), makeBatch(t, 1, 200_000, r.now.Wall, seed))
-			r.settle()
-		}
-		r.checkpoint()
+	for range 15 {
+		r.put(r.log(firstTP), makeBatch(t, 1, 200_000, r.now.Wall, 1))
+		r.settle()
 	}
-	grow(15, 1)
+	r.checkpoint()
 	r.stop()
 	r.open()
 	s, l := r.shards[0], r.log(firstTP)

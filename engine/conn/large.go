@@ -237,7 +237,8 @@ func (s *Set) pace(cn *Conn, span clock.Instant, short bool) {
 	if cn == s.large.first && s.large.short {
 		patience = eldestStall
 	}
-	slowest := stalledAfter + clock.Instant(float64(framePace)*float64(have)/float64(cn.in.need)) // beyond int64
+	// As integers the product overflows from 293 MiB on.
+	slowest := stalledAfter + clock.Instant(float64(framePace)*float64(have)/float64(cn.in.need))
 	switch {
 	case f.stall > limit:
 		s.dismiss(cn, "a large request does not come on",
