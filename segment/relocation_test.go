@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/internal/vfs"
+	"millrace/protocol"
 	"millrace/segment/beside"
 	"millrace/segment/partdir"
 )
@@ -319,4 +321,44 @@ func TestRelocationBeginsAnewBesideItsMove(t *testing.T) {
 	}
 	s.CancelMove()
 	r.stop()
+}
+
+// beforeSwitch does something when a copy is about to be called ready.
+type beforeSwitch struct {
+	vfs.FS
+	do func()
+}
+
+func (f beforeSwitch) Rename(from, to string) error {
+	if strings.HasSuffix(to, "-ready") {
+		f.do()
+	}
+	return f.FS.Rename(from, to)
+}
+
+// A late job of a deleted topic of the same name makes its directory where the copy is to be. The process ends at every
+// call of the file system from then on.
+func TestRelocationMeetsDeletedNamesake(t *testing.T) {
+	for cut, over := int64(0), false; !over; cut++ {
+		w := newRelocationWorld(t, 1, Fsync)
+		w.work(30)
+		to := w.copyAway(w.step)
+		s, deleted := homeOf(w.home()), protocol.TopicID{99}
+		c := &s.reloc.now.copy
+		c.Owners.Know(deleted)
+		c.Owners.Drop(deleted)
+		c.Files = beforeSwitch{c.Files, func() {
+			err := c.Owners.In(w.fs, c.To, deleted, true, func() error { return nil })
+			if err != nil {
+				t.Fatal(err)
+			}
+			w.fs.PowerOffAfter(cut)
+		}}
+		over = w.move(s.core) && !w.fs.Off()
+		w.again(false)
+		if w.work(5); over && w.home().root != to {
+			t.Fatalf("in %s", w.home().root)
+		}
+		w.again(true)
+	}
 }

@@ -200,11 +200,7 @@ func (o *Owners) takeDir(files vfs.FS, dir string, id protocol.TopicID) error {
 		return ErrReplaced // it or we are deleted: soon our core knows
 	}
 	if ok && !ours {
-		gone := DeletedPath(dir, have.String())
-		if err := files.RemoveAll(gone); err != nil {
-			return err
-		}
-		if err := files.Rename(dir, gone); err != nil {
+		if err := displace(files, dir, have); err != nil {
 			return err
 		}
 	}
@@ -218,6 +214,15 @@ func (o *Owners) takeDir(files vfs.FS, dir string, id protocol.TopicID) error {
 	defer f.Close()
 	_, err = f.WriteAt(EncodeID(id), 0) // synced by the checkpoint that relies on it
 	return err
+}
+
+// displace gives the directory of a deleted topic the name under which its removal looks for it.
+func displace(files vfs.FS, dir string, id protocol.TopicID) error {
+	gone := DeletedPath(dir, id.String())
+	if err := files.RemoveAll(gone); err != nil {
+		return err
+	}
+	return files.Rename(dir, gone)
 }
 
 // MoveAway gives the directory of a deleted topic another name, if it is still that topic's. The caller makes that
@@ -249,9 +254,15 @@ func Clear(files vfs.FS, dir string) error {
 	return err
 }
 
-// MoveIn gives a directory that was made elsewhere the name of its partition.
+// MoveIn gives a directory that was made elsewhere the name of its partition. A late job of a deleted topic may just
+// have made one there.
 func (o *Owners) MoveIn(files vfs.FS, from, dir string) error {
 	defer o.hold(dir)()
+	if have, ok, _ := ReadID(files, dir); ok && o.IsDropped(have) {
+		if err := displace(files, dir, have); err != nil {
+			return err
+		}
+	}
 	if err := files.Rename(from, dir); err != nil {
 		return err
 	}

@@ -106,11 +106,18 @@ func (d *Directory) listDirs() (all []dirEntry, err error) {
 			return nil, fmt.Errorf("segment: list %s: %w", partdir.Root(root), err)
 		}
 		for _, name := range names {
-			now, err := relocate.Recover(d.o.FS, d.o.Dirs, root, name, d.nameOf)
-			if err == nil {
+			listed := false // is the name that the copy takes
+			now, err := relocate.Recover(d.o.FS, d.o.Dirs, root, name, d.nameOf, func(name string) error {
+				e := &dirEntry{root: root, name: name}
+				listed = true
+				return d.quarantine(e.path(), e)
+			})
+			if err != nil {
+				if err = d.copyStays(root, name, err); err != nil {
+					return nil, err
+				}
+			} else if !listed {
 				all = append(all, dirEntry{root: root, name: now})
-			} else if err = d.copyStays(root, name, err); err != nil {
-				return nil, err
 			}
 		}
 	}

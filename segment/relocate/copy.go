@@ -185,9 +185,9 @@ func rename(files vfs.FS, from, to string) error {
 
 // Recover ends what a crash has interrupted (I2), if a name that a start finds in one of the roots is a copy's. It
 // returns the name that it has then: its partition's, or that of a deleted directory. nameOf is "" for a partition
-// that there is not.
-func Recover(files vfs.FS, roots []string, root, name string, nameOf func(protocol.TopicPartition) string) (
-	now string, err error) {
+// that there is not. vacate moves away what has the partition's name in this root, and is not its directory.
+func Recover(files vfs.FS, roots []string, root, name string, nameOf func(protocol.TopicPartition) string,
+	vacate func(name string) error) (now string, err error) {
 	tp, is := parseName(name)
 	if !is {
 		return name, nil
@@ -201,6 +201,10 @@ func Recover(files vfs.FS, roots []string, root, name string, nameOf func(protoc
 	}
 	if !takes {
 		now = partdir.DeletedPath(name, "copy")
+	} else if _, err := files.Stat(filepath.Join(partdir.Root(root), now)); err == nil {
+		if err := vacate(now); err != nil {
+			return "", err
+		}
 	}
 	return now, rename(files, filepath.Join(partdir.Root(root), name), filepath.Join(partdir.Root(root), now))
 }
