@@ -70,7 +70,11 @@ func (s *Shard) retentionTurn() {
 	if k.running {
 		k.wall = k.clock.Wall(s.now) // it may have been set back since the last turn
 		for n := 0; n < retentionLogs && k.at < len(s.list); k.at++ {
-			if l := s.list[k.at]; l != nil && l.marks.End > 0 && !s.frozen(l) {
+			switch l := s.list[k.at]; {
+			case l == nil || s.frozen(l):
+			case l.marks.End == 0:
+				l.producers.Expire(k.wall, k.forgetAfter) // it may have guards
+			default:
 				if s.enforceRetention(l); l.startSeq == 0 && !l.clean.swapping && l.fault == nil {
 					s.dropSegments(l) // one that was still active when the start passed it
 				}

@@ -5,12 +5,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/protocol/batch"
 	"millrace/segment/beside"
 	"millrace/segment/partdir"
+	"millrace/segment/producer"
 )
 
 // txnWorld is a log with transactions of several producers.
@@ -350,4 +352,18 @@ func TestAbortedInParts(t *testing.T) {
 		t.Errorf("%d bytes in parts, %d at once", all, one)
 	}
 	w.stop()
+}
+
+// Producers whose transactions do not have a partition leave guards there, also if it never gets a batch.
+func TestGuardsOfAnEmptyLogExpire(t *testing.T) {
+	w := newTxnWorld(t, 1)
+	producers, b := w.log(w.tp).Producers(), producer.Batch{PID: 1}
+	first := producers.Guard(b, false, w.now.Wall)
+	for range 20 {
+		w.now.Mono, w.now.Wall = w.now.Mono.Add(time.Minute), w.now.Wall+60_000
+		w.settle()
+	}
+	if producers.Guard(b, false, w.now.Wall) == first {
+		t.Error("it is still there")
+	}
 }

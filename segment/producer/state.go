@@ -23,9 +23,11 @@ func (s *State) Expire(now, expirationMillis int64) {
 	for s.idle.first != 0 && now-s.at(s.idle.first-1).seen > expirationMillis {
 		s.forget(s.idle.first - 1)
 	}
-	s.expireGuards(now, expirationMillis)
-	if s.Len() == 0 && len(s.decided) == 0 && len(s.guards) == 0 {
-		s.decided, s.guards = nil, nil // an idle partition costs nothing
+	if s.expireGuards(now, min(expirationMillis, silentMillis)); len(s.guards) == 0 {
+		s.guards = nil // a map gives no memory back
+	}
+	if s.Len() == 0 && len(s.decided) == 0 {
+		s.decided = nil // an idle partition costs nothing
 	}
 }
 
