@@ -179,7 +179,10 @@ func (s *consumers) end() (undo func(from int), whole bool) {
 		s.compute(func() any { return j.Run() }, func(t *consumer.Turn, v any) { t.Assigned(j, v.([]consumer.Member)) })
 	}
 	if j := t.Match; j != nil {
-		s.compute(func() any { return j.Run() }, func(t *consumer.Turn, v any) { t.Matched(j, v.(found)) })
+		most := s.g.c.o.Memory
+		s.compute(func() any { return j.Run(most) }, func(t *consumer.Turn, v any) {
+			t.Matched(j, v.(found), func(bytes int) bool { return s.g.c.spare(bytes, false) })
+		})
 	}
 	return func(from int) {
 		undone := t.Changes[from:] // a conversion has other records, too, but from is 0 then

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -76,5 +77,33 @@ func TestMembersOfAllTypesGrowWithinTheBound(t *testing.T) {
 		if held, _ := r.c.Memory(); held < most/2 || held > most+10_000 { // assignments are not refused
 			t.Errorf("%s: %d bytes are held", name, held)
 		}
+	}
+}
+
+// A few bytes of a regex may stand for the names of all topics.
+func TestRegexesMatchWithinTheBound(t *testing.T) {
+	const most = 1 << 20
+	r, members := newRig(t, 1<<20), 100
+	for i := range 1000 {
+		r.topics[fmt.Sprint("topic-", i)] = 1
+	}
+	r.o.Memory = most
+	r.c = group.New(r.o)
+	r.load(r.c, nil, &r.out)
+	join := func(i int) {
+		req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+		req.Version, req.Group, req.MemberID, req.RebalanceTimeoutMillis = 1, "g", fmt.Sprint(i), 10_000
+		req.SubscribedTopicRegex, req.Topics = new(fmt.Sprint(".*|", i)), []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		r.c.ConsumerHeartbeat(r.now, ask(r, func(*kmsg.ConsumerGroupHeartbeatResponse) {}), consumer.Client{}, req, &r.out)
+		r.take()
+		r.drain()
+	}
+	for i := range members {
+		join(i)
+	}
+	r.sleep(11*time.Second, r.drain)
+	join(members)
+	if held, _ := r.c.Memory(); held < most/2 || held > most+most/4 { // assignments are not refused
+		t.Errorf("%d bytes are held", held)
 	}
 }

@@ -57,8 +57,8 @@ func (t *Turn) regexChanged(c Client, was string, wants *record.Member) (changed
 }
 
 // Run matches: a regex means whole names. Only topics that the member may know of are found. It
-// is pure, and may take milliseconds.
-func (r *MatchJob) Run() map[string]*record.Regex {
+// is pure, and may take milliseconds. Regexes are left out once what was found takes most bytes.
+func (r *MatchJob) Run(most int) map[string]*record.Regex {
 	found := make(map[string]*record.Regex, len(r.regexes))
 	for _, regex := range r.regexes {
 		whole, err := pattern.Whole(regex)
@@ -73,13 +73,24 @@ func (r *MatchJob) Run() map[string]*record.Regex {
 		}
 		slices.Sort(v.Topics)
 		found[regex] = v
+		if most -= regexSize(regex, v); most < 0 {
+			break
+		}
 	}
 	return found
 }
 
-// Matched takes what a helper has found for the regexes.
-func (t *Turn) Matched(j *MatchJob, found map[string]*record.Regex) {
-	g, raise := t.g, false
+func regexSize(regex string, v *record.Regex) int {
+	if v == nil {
+		return 0
+	}
+	return size(record.Key{Kind: record.KindRegex, ID: regex}, v)
+}
+
+// Matched takes what a helper has found for the regexes, as far as so many bytes more are spared. The others are
+// matched again after the pause.
+func (t *Turn) Matched(j *MatchJob, found map[string]*record.Regex, spare func(bytes int) bool) {
+	g, raise, grown := t.g, false, 0
 	if g.matching != j {
 		return
 	}
@@ -89,6 +100,12 @@ func (t *Turn) Matched(j *MatchJob, found map[string]*record.Regex) {
 		if g.patterns[regex] == 0 || old != nil && slices.Equal(old.Topics, v.Topics) {
 			continue
 		}
+		more := regexSize(regex, v) - regexSize(regex, old)
+		if more > 0 && !spare(grown+more) {
+			g.matchedAt = -1
+			continue
+		}
+		grown += more
 		raise = true // even if nothing matches: who subscribed to it may have targets of its last regex
 		t.set(record.KindRegex, regex, v)
 	}

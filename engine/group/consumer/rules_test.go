@@ -219,7 +219,7 @@ func TestRegexes(t *testing.T) {
 func TestRegexesKeepSecrets(t *testing.T) {
 	s := newStage(t)
 	j := &MatchJob{regexes: []string{".*"}, catalog: s.world().Catalog, describes: func(topic string) bool { return topic == "u" }}
-	if got := j.Run()[".*"].Topics; len(got) != 1 || got[0] != "u" {
+	if got := j.Run(1 << 20)[".*"].Topics; len(got) != 1 || got[0] != "u" {
 		t.Errorf("%v", got)
 	}
 }

@@ -96,7 +96,7 @@ func (s *stage) turn(fail bool, do func(*Turn)) {
 		s.jobs = append(s.jobs, func(t *Turn) { t.Assigned(a, a.Run()) })
 	}
 	if m := turn.Match; m != nil {
-		s.jobs = append(s.jobs, func(t *Turn) { t.Matched(m, m.Run()) })
+		s.jobs = append(s.jobs, func(t *Turn) { t.Matched(m, m.Run(1<<20), func(int) bool { return true }) })
 	}
 	s.check()
 }
