@@ -75,6 +75,10 @@ func (c *Copy) partition(t *Topic, n int32) error {
 		return fmt.Errorf("kafkadir: %w", err)
 	}
 	for i, base := range names {
+		if i > 0 && base > max(l.End, p.Start, p.Cleaned) {
+			c.Doubts = append(c.Doubts, fmt.Sprintf("%s lacks the offsets %d to %d, and Kafka has not noted that it "+
+				"compacted them", p.Dir, l.End, base-1))
+		}
 		g, err := c.segment(&l, p.Dir, to, base, i == len(names)-1)
 		if err != nil {
 			return err

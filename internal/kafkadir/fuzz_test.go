@@ -1,13 +1,16 @@
 package kafkadir
 
 import (
+	"encoding/binary"
 	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"millrace/internal/vfs"
 	"millrace/protocol/batch"
+	"millrace/segment/partdir"
 )
 
 // recordOf makes a config record as Kafka's metadata log has it.
@@ -112,6 +115,29 @@ func TestDoubts(t *testing.T) {
 		}
 		if got := strings.Join(s.Doubts, ""); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%q, not %q", got, want)
+		}
+	}
+}
+
+// Offsets that are missing between two segments are lost, unless Kafka has compacted or deleted them.
+func TestLostSegment(t *testing.T) {
+	for cause, doubts := range map[string]int{ // a policy, or a file
+		"delete": 1, "cleaner-offset-checkpoint": 0, "log-start-offset-checkpoint": 0, "compact": 0,
+	} {
+		dir := sourceOf(t, recordOf("t", "cleanup.policy", cause))
+		one, err := os.ReadFile(filepath.Join(dir, metadata+"-0", "00000000000000000000.log"))
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, cause), []byte("0\n1\nt 0 5\n"), 0o600))
+		for _, base := range []int64{0, 5, 6} {
+			binary.BigEndian.PutUint64(one, uint64(base))
+			err = errors.Join(err, os.WriteFile(partdir.File(filepath.Join(dir, "t-0"), base, partdir.Log), one, 0o600))
+		}
+		s, errOpen := Open(dir, dir, false)
+		if err := errors.Join(err, errOpen); err != nil {
+			t.Fatal(err)
+		}
+		c := Copy{To: t.TempDir(), Files: vfs.OS()}
+		if err := c.Run(s); err != nil || len(c.Doubts) != doubts {
+			t.Errorf("with %s: %q, %v", cause, c.Doubts, err)
 		}
 	}
 }

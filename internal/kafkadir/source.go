@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -48,9 +49,10 @@ type Topic struct {
 
 // Partition is one of its directories.
 type Partition struct {
-	Dir   string
-	Start int64 // of log-start-offset-checkpoint
-	End   int64 // of recovery-point-offset-checkpoint: so far it was on the disk
+	Dir     string
+	Start   int64 // of log-start-offset-checkpoint
+	Cleaned int64 // of cleaner-offset-checkpoint: below it offsets may be missing
+	End     int64 // of recovery-point-offset-checkpoint: so far it was on the disk
 }
 
 const (
@@ -82,7 +84,13 @@ func Open(dir, metadataDir string, recover bool) (*Source, error) {
 		if t.ID.IsZero() {
 			_, _ = rand.Read(t.ID[:]) // never fails, says its documentation
 		}
-		if strings.EqualFold(s.Configs[Resource{TopicResource, t.Name}]["remote.storage.enable"], "true") {
+		configs := s.Configs[Resource{TopicResource, t.Name}]
+		if strings.Contains(configs["cleanup.policy"], "compact") {
+			for n := range t.Partitions {
+				t.Partitions[n].Cleaned = math.MaxInt64 // the checkpoint lags, and knows nothing of a leader's cleaning
+			}
+		}
+		if strings.EqualFold(configs["remote.storage.enable"], "true") {
 			s.Doubts = append(s.Doubts, "the topic "+t.Name+" is tiered: what is only in remote storage is left behind")
 		}
 	}
@@ -95,7 +103,8 @@ func (s *Source) readTopics() error {
 	if err != nil {
 		return err
 	}
-	ends, _ := offsets(filepath.Join(s.Dir, "recovery-point-offset-checkpoint")) // they only serve as a check
+	ends, _ := offsets(filepath.Join(s.Dir, "recovery-point-offset-checkpoint")) // these two only serve as checks
+	cleaned, _ := offsets(filepath.Join(s.Dir, "cleaner-offset-checkpoint"))
 	entries, err := os.ReadDir(s.Dir)
 	if err != nil {
 		return fmt.Errorf("kafkadir: %w", err)
@@ -113,7 +122,7 @@ func (s *Source) readTopics() error {
 			byName[name] = t
 		}
 		key := fmt.Sprintf("%s %d", name, partition)
-		p := Partition{Dir: filepath.Join(s.Dir, e.Name()), Start: starts[key], End: ends[key]}
+		p := Partition{Dir: filepath.Join(s.Dir, e.Name()), Start: starts[key], Cleaned: cleaned[key], End: ends[key]}
 		if err := t.add(partition, p); err != nil {
 			return err
 		}
