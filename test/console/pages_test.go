@@ -2,6 +2,7 @@ package console
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"net/url"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/bench/brokers"
+	"millrace/internal/console/browse"
 	"millrace/test/broker"
 )
 
@@ -106,6 +108,24 @@ func TestBrowsingIsBounded(t *testing.T) {
 		must(t, cl.ProduceSync(t.Context(), last).FirstErr())
 	}
 	v.want(200, "GET /topic/messages?name=wide", "the newest of 0")
+}
+
+// The newest are read first. If a tick of the live tail ends there, the next one has to bring the others.
+func TestLiveTailLeavesNoHole(t *testing.T) {
+	b := broker.Start(t, "")
+	visitor{t: t, base: "http://" + b.Admin}.do("create-topic", "", "topic", "t")
+	cl := client(t, b.Addr)
+	for range 10 {
+		must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+	}
+	cut, cancel := context.WithCancel(t.Context())
+	s := browse.Scan{Topic: "t", Partition: -1, Most: 50, Match: func(*kgo.Record) bool { cancel(); return true }}
+	for i, ctx := range []context.Context{cut, t.Context(), t.Context()} {
+		must(t, s.Run(ctx, []kgo.Opt{kgo.SeedBrokers(b.Addr)}))
+		if want := []int{1, 10, 10}[i]; len(s.Records) != want {
+			t.Errorf("tick %d: %d records, not %d: %s", i, len(s.Records), want, s.Stopped)
+		}
+	}
 }
 
 // A broker whose figures are missing must not look like one without trouble, at any tick of a live page.

@@ -121,10 +121,11 @@ func (s *Scan) partition(ctx context.Context, cl *kgo.Client, span cli.Span, amo
 	if s.From != "" {
 		return s.read(ctx, cl, p, p.From)
 	}
-	first := max(min(among, firstBytes*s.Seen/max(s.Bytes, 1)), 1)
+	first, next := max(min(among, firstBytes*s.Seen/max(s.Bytes, 1)), 1), s.next[p.Partition]
 	for step := int64(first); p.From < p.End && p.wanted > 0 && s.left > 0; step *= 4 {
 		p.lowest = max(p.End-step, p.From)
 		if err := s.read(ctx, cl, p, p.lowest); err != nil {
+			s.next[p.Partition] = next // the next run fills the hole
 			return err
 		}
 		p.End = p.lowest
@@ -233,7 +234,8 @@ func (s *Scan) keep(r *kgo.Record) {
 	}
 }
 
-// trim orders the records, by time where they are of several partitions, and drops those that are too many.
+// trim orders the records, by time where they are of several partitions, and drops those that were read twice
+// or are too many.
 func (s *Scan) trim() {
 	slices.SortFunc(s.Records, func(a, b *kgo.Record) int {
 		if s.From == "" {
@@ -242,7 +244,11 @@ func (s *Scan) trim() {
 		if s.Partition >= 0 {
 			return cmp.Compare(a.Offset, b.Offset)
 		}
-		return cmp.Or(a.Timestamp.Compare(b.Timestamp), cmp.Compare(a.Offset, b.Offset))
+		return cmp.Or(a.Timestamp.Compare(b.Timestamp), cmp.Compare(a.Offset, b.Offset),
+			cmp.Compare(a.Partition, b.Partition))
+	})
+	s.Records = slices.CompactFunc(s.Records, func(a, b *kgo.Record) bool {
+		return a.Partition == b.Partition && a.Offset == b.Offset
 	})
 	n, most := 0, min(len(s.Records), s.Most)
 	for s.kept = 0; n < most && s.kept <= keptMax; n++ {
