@@ -24,12 +24,12 @@ import (
 	"millrace/test/traffic"
 )
 
-// jars are Apache Kafka's where they were resolved before (make bench-produce, make compat);
+// jars are Apache Kafka's where they were resolved before (make kafka-jars, make compat);
 // nil elsewhere.
 func jars(t *testing.T) *kafka.Jars {
 	for _, cache := range []string{".cache", ".cache/compat"} {
 		cache = filepath.Join("..", "..", cache)
-		if _, err := os.Stat(filepath.Join(cache, "kafka-"+kafka.Version, "complete")); err == nil {
+		if _, err := os.Stat(filepath.Join(cache, "kafka-"+kafka.Version, "libs")); err == nil {
 			j, err := kafka.Fetch(t.Context(), cache)
 			must(t, err)
 			return j
@@ -212,7 +212,7 @@ func imported(t *testing.T, args ...string) (string, int) { return program(t, "i
 func TestImport(t *testing.T) {
 	j := jars(t)
 	if j == nil {
-		return
+		t.Skip("needs Apache Kafka: make kafka-jars")
 	}
 	o := kafka.Options{Dir: t.TempDir(), Heap: "512m"}
 	source := filepath.Join(o.Dir, "data")
