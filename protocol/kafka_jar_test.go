@@ -3,9 +3,11 @@ package protocol
 import (
 	"archive/zip"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"regexp"
 	"sort"
@@ -50,8 +52,10 @@ func requestSchemas(t *testing.T) []schema {
 		path = "../.cache/kafka-4.3.1/libs/kafka-clients-4.3.1.jar"
 	}
 	jar, err := zip.OpenReader(path)
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) {
 		t.Skipf("no Kafka jar (make kafka-jars, or KAFKA_CLIENTS_JAR): %v", err)
+	} else if err != nil {
+		t.Fatal(err)
 	}
 	defer jar.Close()
 	comment := regexp.MustCompile(`(?m)(^|\s)//[^"\n]*$|^\s*//.*$`)

@@ -2,7 +2,9 @@ package segment
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"slices"
@@ -263,8 +265,8 @@ func (w *cleanWorld) files() {
 	for _, tp := range w.keys {
 		l := w.log(tp)
 		names, err := w.fs.List(l.dir())
-		if err != nil {
-			return
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			w.t.Fatal(err)
 		}
 		for _, n := range names {
 			if strings.HasSuffix(n, swap.Ending) || strings.HasSuffix(n, partdir.Deleted) {

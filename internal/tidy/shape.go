@@ -64,19 +64,17 @@ var leftOpen = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
 var mayskip = map[string]string{
 	"test/broker/monitoring_test.go": "needs Prometheus, which .ci/run installs",
 	"test/broker/fulldisk_test.go":   "mounts a small file system, which takes root",
-	"test/broker/cgroup_test.go":     "makes a cgroup of version 1 below its own, which takes root",
+	"test/broker/cgroup_test.go":     "makes a cgroup below its own, which takes root",
 	"test/chaos/loop_test.go":        "needs FUSE and a loop device, which take root",
+	"test/broker/import_test.go":     "runs Apache Kafka, which make kafka-jars fetches",
 	"test/broker/sasl_test.go":       "one test needs kcat",
-	"internal/sim/broker_test.go":    "-seed runs one seed only, and no mutant",
-	"internal/sim/store_test.go":     "-seed runs one seed only, and no mutant",
 	"netio/probe_test.go":            "what the probe finds differs by machine",
 	"netio/wake_test.go":             "pairs of engines; io_uring where it is to be had",
-	"netio/bench_test.go":            "benchmarks of io_uring, where it is to be had",
 	"netio/netio_test.go":            "seccomp may forbid io_uring; the epoll engine runs the same suite",
 	"internal/vfs/fs_test.go":        "tmpfs and some overlays have no O_DIRECT",
 	"protocol/batch/kafka_test.go":   "runs the reader of Apache Kafka's jars, which make kafka-jars fetches",
-	"segment/compact/kafka_test.go":  "runs the cleaner of Apache Kafka's jars, which make compat fetches",
-	"protocol/kafka_jar_test.go":     "compares with Apache Kafka's jars, which make compat fetches",
+	"segment/compact/kafka_test.go":  "runs the cleaner of Apache Kafka's jars, which make kafka-jars fetches",
+	"protocol/kafka_jar_test.go":     "compares with Apache Kafka's jars, which make kafka-jars fetches",
 }
 
 var vagueNames = regexp.MustCompile(`(Manager|Helper|Util|Utils|Common)$`)

@@ -59,7 +59,7 @@
 // Data in: the broker's binary, a seed. Data out: a line a round with -v, findings, one
 // line of JSON with figures and seed, and "N passed, N failed". Exit code 1 when
 // anything failed. Without root, loop devices, mkfs or /dev/fuse a machine has no disk that
-// loses power, fails or fills up: the run then says "skipped" and leaves with 0; a
+// loses power, fails or fills up: the run then says "skipped" and leaves with 2; a
 // filesystem that alone is missing is left out and noted.
 //
 // Invariants:

@@ -185,9 +185,9 @@ func (t *trial) judged(when string, found []checker.Anomaly) bool {
 
 // conclude prints the outcome and gives the exit code.
 func (t *trial) conclude(err error) int {
-	if errors.Is(err, errSkipped) {
+	if errors.Is(err, errSkipped) && t.passed+len(t.findings) == 0 {
 		fmt.Printf("%s\n0 passed, 0 failed\n", err)
-		return 0
+		return 2
 	}
 	if err != nil {
 		t.finding("%v", err)

@@ -30,9 +30,10 @@ func (t *trial) onEachFS(ctx context.Context,
 		if rounds == 0 {
 			continue
 		}
+		before := t.passed
 		err := t.phase(fs, func() error { return run(ctx, fs, rounds) })
 		switch {
-		case errors.Is(err, errSkipped):
+		case errors.Is(err, errSkipped) && t.passed == before: // what worked for a round is not lacking
 			t.note("skipped", err.Error())
 			t.logf("%s: %v", fs, err)
 			skipped = err

@@ -160,7 +160,7 @@ func (c *campaign) install(ctx context.Context, oracle bool) error {
 		install func(context.Context) error
 	}{
 		{[]string{"kafka-python", "confluent-kafka", "aiokafka", "examples",
-			"transactions", "members"}, t.installPython},
+			"transactions", "members", "restart"}, t.installPython},
 		{[]string{"kafkajs", "transactions"}, t.installNode},
 		{[]string{"kcat"}, t.installKcat},
 		{[]string{"franz-go", "sarama", "kafka-go", "transactions", "members"}, t.installGo},

@@ -26,10 +26,6 @@ func (c *campaign) restart(ctx context.Context) {
 		}
 		return nil
 	}
-	if c.tools.python == "" {
-		c.report.add(result{client: client, name: "newcomer", state: "SKIP", detail: "no Python"})
-		return
-	}
 	for _, s := range []struct {
 		name string
 		fn   func() error
