@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -152,13 +153,27 @@ func TestPieces(t *testing.T) {
 	})
 }
 
+// takesDirect asks the kernel, not what is under test.
+func takesDirect(name string) bool {
+	f, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY|syscall.O_DIRECT, 0o600)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	_, err = f.Write(aligned(BlockSize))
+	return err == nil
+}
+
 func TestDirect(t *testing.T) {
 	forEach(t, func(t *testing.T, f FS, dir string) {
 		file, err := f.Open(filepath.Join(dir, "d"), Create, true)
 		must(t, err)
 		defer func() { must(t, file.Close()) }()
 		if !file.Direct() {
-			t.Skip("no O_DIRECT here")
+			if strings.HasSuffix(t.Name(), "/os") && !takesDirect(filepath.Join(dir, "probe")) {
+				t.Skip("no O_DIRECT here")
+			}
+			t.Fatal("it is buffered")
 		}
 		p := aligned(3 * BlockSize)
 		for i := range p {
@@ -265,4 +280,50 @@ func TestPasses(t *testing.T) {
 	if Passes(syscall.EIO) || !Passes(syscall.ENAMETOOLONG) || !Passes(syscall.ENOSPC) {
 		t.Fatal("errors are sorted wrongly")
 	}
+}
+
+// The simulator must refuse what the real file system refuses, with the same error.
+func TestRefusals(t *testing.T) {
+	forEach(t, func(t *testing.T, f FS, dir string) {
+		in := func(name string) string { return filepath.Join(dir, name) }
+		open := func(name string, mode Mode) error {
+			file, err := f.Open(in(name), mode, false)
+			if err == nil {
+				must(t, file.Close())
+			}
+			return err
+		}
+		must(t, f.MkdirAll(in("full/inner")))
+		must(t, f.MkdirAll(in("empty")))
+		must(t, f.WriteFile(in("file"), nil))
+		list := func(name string) error { _, err := f.List(in(name)); return err }
+		stat := func(name string) error { _, err := f.Stat(in(name)); return err }
+		for i, c := range []struct{ got, want error }{
+			{f.Rename(in("full"), in("empty")), syscall.EEXIST},
+			{f.Rename(in("empty"), in("full")), syscall.EEXIST},
+			{f.Rename(in("file"), in("empty")), syscall.EEXIST},
+			{f.Rename(in("empty"), in("file")), syscall.ENOTDIR},
+			{f.Rename(in("file"), in("none/file")), syscall.ENOENT},
+			{f.Rename(in("full"), in("full/inner/deeper")), syscall.EINVAL},
+			{f.Remove(in("full")), syscall.ENOTEMPTY},
+			{f.Remove(in("none")), syscall.ENOENT},
+			{f.Remove(in("file/below")), syscall.ENOTDIR},
+			{f.RemoveAll(in("none/below")), nil},
+			{f.RemoveAll(in("file/below")), syscall.ENOTDIR},
+			{f.MkdirAll(in("file")), syscall.ENOTDIR},
+			{f.MkdirAll(in("file/below")), syscall.ENOTDIR},
+			{f.WriteFile(in("none/file"), nil), syscall.ENOENT},
+			{f.SyncDir(in("none")), syscall.ENOENT},
+			{open("empty", Create), syscall.EISDIR},
+			{open("none/file", Create), syscall.ENOENT},
+			{open("file/below", Create), syscall.ENOTDIR},
+			{open(strings.Repeat("n", 256), Create), syscall.ENAMETOOLONG},
+			{list("file"), syscall.ENOTDIR},
+			{stat("file/below"), syscall.ENOTDIR},
+		} {
+			if !errors.Is(c.got, c.want) {
+				t.Errorf("case %d: %v, not %v", i, c.got, c.want)
+			}
+		}
+	})
 }

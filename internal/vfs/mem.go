@@ -390,15 +390,17 @@ func (m *Mem) Rename(from, to string) error {
 		return pathError("rename", from, syscall.ENOENT)
 	case n == old:
 		return nil
-	case old != nil && old.dir != n.dir:
+	case old != nil && old.dir: // even an empty one: os.Rename is stricter than rename(2)
 		return pathError("rename", to, syscall.EEXIST)
-	case old != nil && len(old.entries) > 0:
-		return pathError("rename", to, syscall.ENOTEMPTY)
+	case strings.HasPrefix(to, from+"/"):
+		return pathError("rename", to, syscall.EINVAL)
+	case old != nil && n.dir:
+		return pathError("rename", to, syscall.ENOTDIR)
 	case n.disk != toDir.disk:
 		return pathError("rename", to, syscall.EXDEV)
 	}
 	m.change(entry{fromDir, fromBase, nil}, entry{toDir, toBase, n})
-	if old != nil && !old.dir {
+	if old != nil {
 		old.unlinked = true
 		m.reclaim(old)
 	}
