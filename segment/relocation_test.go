@@ -339,6 +339,12 @@ func (f beforeSwitch) Rename(from, to string) error {
 // A late job of a deleted topic of the same name makes its directory where the copy is to be. The process ends at every
 // call of the file system from then on.
 func TestRelocationMeetsDeletedNamesake(t *testing.T) {
+	t.Run("whole", func(t *testing.T) { meetNamesake(t, "other") })
+	t.Run("without id", func(t *testing.T) { meetNamesake(t, partdir.Metadata) })
+}
+
+// meetNamesake has a file of that directory be empty.
+func meetNamesake(t *testing.T, empty string) {
 	for cut, over := int64(0), false; !over; cut++ {
 		w := newRelocationWorld(t, 1, Fsync)
 		w.work(30)
@@ -348,7 +354,7 @@ func TestRelocationMeetsDeletedNamesake(t *testing.T) {
 		c.Owners.Know(deleted)
 		c.Owners.Drop(deleted)
 		c.Files = beforeSwitch{c.Files, func() {
-			err := c.Owners.In(w.fs, c.To, deleted, true, func() error { return nil })
+			err := c.Owners.In(w.fs, c.To, deleted, true, func() error { return w.fs.WriteFile(c.To+"/"+empty, nil) })
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -258,10 +258,14 @@ func Clear(files vfs.FS, dir string) error {
 // have made one there.
 func (o *Owners) MoveIn(files vfs.FS, from, dir string) error {
 	defer o.hold(dir)()
-	if have, ok, _ := ReadID(files, dir); ok && o.IsDropped(have) {
-		if err := displace(files, dir, have); err != nil {
-			return err
-		}
+	have, ok, err := ReadID(files, dir)
+	if ok && o.IsDropped(have) {
+		err = displace(files, dir, have)
+	} else if _, absent := files.Stat(dir); !ok && absent == nil { // it did not get as far as to say whose it is
+		err = clearWay(files, dir)
+	}
+	if err != nil {
+		return err
 	}
 	if err := files.Rename(from, dir); err != nil {
 		return err
