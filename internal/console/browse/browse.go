@@ -46,6 +46,7 @@ type Scan struct {
 	Stopped     string // what was left out and why, as a sentence
 
 	next       map[int32]int64
+	again      map[int32]bool // the last run did not get through
 	kept, left int
 }
 
@@ -73,7 +74,7 @@ func (s *Scan) Run(ctx context.Context, client []kgo.Opt) error {
 	spans, err := cli.Spans(ctx, cl, s.Topic, s.Partition, cmp.Or(s.From, "start"))
 	shrunk := func(p cli.Span) bool { return p.Leader >= 0 && p.End < s.next[p.Partition] }
 	if s.next == nil || err != nil || slices.ContainsFunc(spans, shrunk) { // it may be another topic of that name
-		s.next, s.Records, s.kept = make(map[int32]int64), nil, 0
+		s.next, s.again, s.Records, s.kept = map[int32]int64{}, map[int32]bool{}, nil, 0
 	}
 	if err != nil {
 		return err
@@ -91,7 +92,13 @@ func (s *Scan) Run(ctx context.Context, client []kgo.Opt) error {
 		} else if first = p.End - 2*int64(s.Most); s.From == "" && s.Match == nil && first > p.From {
 			p.From, older = first, true // every other one may be a transaction's marker
 		}
+		next := s.next[p.Partition]
 		err := s.partition(ctx, cl, p, len(spans))
+		// The newest were read first, so the next run has a hole to fill. But not again and again: it may be too large.
+		again := s.From == "" && (err != nil || s.left <= 0) && !s.again[p.Partition]
+		if s.again[p.Partition] = again; again {
+			s.next[p.Partition] = next
+		}
 		if s.left <= 0 || ctx.Err() != nil {
 			s.Stopped = fmt.Sprintf("A limit of bytes or time ended the search after %d of %d partitions: "+
 				"choose a partition, or where to begin.", i, len(spans))
@@ -121,11 +128,10 @@ func (s *Scan) partition(ctx context.Context, cl *kgo.Client, span cli.Span, amo
 	if s.From != "" {
 		return s.read(ctx, cl, p, p.From)
 	}
-	first, next := max(min(among, firstBytes*s.Seen/max(s.Bytes, 1)), 1), s.next[p.Partition]
+	first := max(min(among, firstBytes*s.Seen/max(s.Bytes, 1)), 1)
 	for step := int64(first); p.From < p.End && p.wanted > 0 && s.left > 0; step *= 4 {
 		p.lowest = max(p.End-step, p.From)
 		if err := s.read(ctx, cl, p, p.lowest); err != nil {
-			s.next[p.Partition] = next // the next run fills the hole
 			return err
 		}
 		p.End = p.lowest
