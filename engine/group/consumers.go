@@ -56,7 +56,7 @@ func (c *Coordinator) world(name string) consumer.World {
 			RegexRefresh:       o.RegexRefresh.Milliseconds(),
 		},
 		Now: c.now.Wall, Topics: c.o.Topics, Catalog: o.catalog(),
-		MemberID: c.newUUID,
+		MemberID: c.newUUID, Spare: c.spareMore,
 	}
 }
 
@@ -180,9 +180,7 @@ func (s *consumers) end() (undo func(from int), whole bool) {
 	}
 	if j := t.Match; j != nil {
 		most := s.g.c.o.Memory
-		s.compute(func() any { return j.Run(most) }, func(t *consumer.Turn, v any) {
-			t.Matched(j, v.(found), func(bytes int) bool { return s.g.c.spare(bytes, false) })
-		})
+		s.compute(func() any { return j.Run(most) }, func(t *consumer.Turn, v any) { t.Matched(j, v.(found)) })
 	}
 	return func(from int) {
 		undone := t.Changes[from:] // a conversion has other records, too, but from is 0 then

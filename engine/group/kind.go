@@ -61,11 +61,14 @@ type Commits struct {
 // changes at once, and says so by Store; its answer leaves when that is durable.
 type Turn struct {
 	Now     clock.Now
+	Spare   func(bytes int) bool // whether the group may hold so many more
 	records []Record
 	undo    []undoing
 	timers  []timing
 	works   []computing
 }
+
+func (c *Coordinator) newTurn() *Turn { return &Turn{Now: c.now, Spare: c.spareMore} }
 
 type undoing struct{ run func() }
 

@@ -74,6 +74,9 @@ func (c *Coordinator) spare(n int, isNew bool) bool {
 	return false
 }
 
+// spareMore is spare for what a group that is there computes: assignments, and the topics of regexes.
+func (c *Coordinator) spareMore(n int) bool { return c.spare(n, false) }
+
 // noMemory is the code for who was not spared any. An application that begins is told why, and gives up; one that runs
 // tries again, as no client of Java's does after GROUP_MAX_SIZE_REACHED.
 func noMemory(begins bool) protocol.Code {

@@ -71,7 +71,7 @@ func (s *plugged) rest() {
 }
 
 func (s *plugged) loaded() {
-	t := &Turn{Now: s.g.c.now}
+	t := s.g.c.newTurn()
 	s.members.Loaded(t)
 	s.set(t)
 	s.weigh()

@@ -83,7 +83,7 @@ func (c *Coordinator) serve(tok Token, a Ask) {
 		return
 	}
 	name := strings.Clone(a.Group)
-	members, t := kind.New(name), &Turn{Now: c.now}
+	members, t := kind.New(name), c.newTurn()
 	if ask(members, t); len(t.records) == 0 {
 		done(protocol.None)
 		return
@@ -190,7 +190,7 @@ func (s *plugged) expire(name string, t *timer) {
 }
 
 // begin is part of turning.
-func (s *plugged) begin() { s.now, s.taken = &Turn{Now: s.g.c.now}, 0 }
+func (s *plugged) begin() { s.now, s.taken = s.g.c.newTurn(), 0 }
 
 // last is part of turning.
 func (s *plugged) last() bool { return false }

@@ -74,7 +74,7 @@ func TestMembersOfAllTypesGrowWithinTheBound(t *testing.T) {
 				r.drain()
 			}
 		}
-		if held, _ := r.c.Memory(); held < most/2 || held > most+10_000 { // assignments are not refused
+		if held, _ := r.c.Memory(); held < most/2 || held > most+10_000 { // a group's first targets are not refused
 			t.Errorf("%s: %d bytes are held", name, held)
 		}
 	}
@@ -103,7 +103,54 @@ func TestRegexesMatchWithinTheBound(t *testing.T) {
 	}
 	r.sleep(11*time.Second, r.drain)
 	join(members)
-	if held, _ := r.c.Memory(); held < most/2 || held > most+most/4 { // assignments are not refused
+	if held, _ := r.c.Memory(); held < most/2 || held > most+most/4 {
 		t.Errorf("%d bytes are held", held)
+	}
+}
+
+// Groups come while their topic is small, and so are let in. Those whose assignments do not fit wait until others go.
+func TestAssignmentsWithinTheBound(t *testing.T) {
+	const most, groups, partitions = 1 << 20, 50, 2000
+	for name, send := range map[string]func(r *rig, g string, epoch int32, heard func(epoch int32, has bool)){
+		"consumer": func(r *rig, g string, epoch int32, heard func(int32, bool)) {
+			req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+			req.Version, req.Group, req.MemberID, req.MemberEpoch = 1, g, "m", epoch
+			req.RebalanceTimeoutMillis, req.SubscribedTopicNames = 10_000, []string{"t"}
+			req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+			r.c.ConsumerHeartbeat(r.now, ask(r, func(x *kmsg.ConsumerGroupHeartbeatResponse) {
+				a := x.Assignment
+				heard(x.MemberEpoch, a != nil && len(a.Topics) > 0 && len(a.Topics[0].Partitions) == partitions)
+			}), consumer.Client{}, req, &r.out)
+		},
+		"streams": func(r *rig, g string, epoch int32, heard func(int32, bool)) {
+			req := streamsBeat("m", epoch)
+			req.Group = g
+			r.c.Serve(r.now, ask(r, func(x *streams.Response) {
+				heard(x.MemberEpoch, len(x.ActiveTasks) > 0 && len(x.ActiveTasks[0].Partitions) == partitions)
+			}), streams.Heartbeat(streams.Client{}, req), &r.out)
+		},
+	} {
+		r, epochs, served := newRig(t, 1<<20), map[int]int32{}, map[int]bool{}
+		r.o.Memory = most
+		r.c = group.New(r.o)
+		r.load(r.c, nil, &r.out)
+		for round := 0; len(served) < groups; round++ {
+			for i := range groups {
+				if !served[i] { // the others fall silent
+					send(r, fmt.Sprint(i), epochs[i], func(epoch int32, has bool) {
+						if epochs[i] = epoch; has {
+							served[i] = true
+						}
+					})
+					r.take()
+				}
+			}
+			r.drain()
+			if held, _ := r.c.Memory(); held > most+most/8 || round > 300 {
+				t.Fatalf("%s, round %d: %d bytes are held, %d groups were served", name, round, held, len(served))
+			}
+			r.topics["t"], r.version = partitions, r.version+1
+			r.sleep(5*time.Second, r.drain)
+		}
 	}
 }

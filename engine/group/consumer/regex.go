@@ -87,9 +87,9 @@ func regexSize(regex string, v *record.Regex) int {
 	return size(record.Key{Kind: record.KindRegex, ID: regex}, v)
 }
 
-// Matched takes what a helper has found for the regexes, as far as so many bytes more are spared. The others are
-// matched again after the pause.
-func (t *Turn) Matched(j *MatchJob, found map[string]*record.Regex, spare func(bytes int) bool) {
+// Matched takes what a helper has found for the regexes, as far as there is memory. The others are matched again
+// after the pause.
+func (t *Turn) Matched(j *MatchJob, found map[string]*record.Regex) {
 	g, raise, grown := t.g, false, 0
 	if g.matching != j {
 		return
@@ -101,13 +101,19 @@ func (t *Turn) Matched(j *MatchJob, found map[string]*record.Regex, spare func(b
 			continue
 		}
 		more := regexSize(regex, v) - regexSize(regex, old)
-		if more > 0 && !spare(grown+more) {
+		if more > 0 && !t.Spare(grown+more) {
 			g.matchedAt = -1
 			continue
 		}
 		grown += more
 		raise = true // even if nothing matches: who subscribed to it may have targets of its last regex
 		t.set(record.KindRegex, regex, v)
+	}
+	for _, regex := range j.regexes {
+		if g.patterns[regex] > 0 && g.regexes[regex] == nil { // left out: others are to get its members' targets
+			t.set(record.KindRegex, regex, &record.Regex{Version: j.catalog.Version, At: j.at})
+			raise, g.matchedAt = true, -1
+		}
 	}
 	if g.joined > 0 {
 		t.follow(raise)

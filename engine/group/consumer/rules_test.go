@@ -373,3 +373,20 @@ func TestClassicJoinMatchesNothing(t *testing.T) {
 		t.Error("it was matched with the rights of nobody")
 	}
 }
+
+// Who changes to a regex for whose topics there is no memory gives its partitions to the others, and is served later.
+func TestRegexWithoutMemory(t *testing.T) {
+	s := newStage(t)
+	s.send(beat("a", Join, func(r *request) { r.SubscribedTopicNames, r.SubscribedTopicRegex = nil, new("u") }))
+	w := s.world()
+	w.Spare = func(int) bool { return false }
+	j, before := s.g.matching, s.g.Epoch()
+	if s.g.Begin(w).Matched(j, j.Run(1<<20)); s.g.Epoch() == before || s.g.Subscribes("u") {
+		t.Errorf("epoch %d after %d", s.g.Epoch(), before)
+	}
+	s.now += 11_000
+	s.send(beat("a", 1, nil))
+	if s.helpers(); !s.g.Subscribes("u") {
+		t.Error("it was not matched again")
+	}
+}

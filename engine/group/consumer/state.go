@@ -29,6 +29,7 @@ type Group struct {
 
 	// What follows is of this process only.
 	assigning *AssignJob // a helper computes targets
+	reserved  int        // partitions of the last targets: they count before members have taken them
 	matching  *MatchJob  // a helper matches regexes
 	matched   int64      // when it was begun last, in milliseconds since the epoch
 	matchedAt int64      // version of the cluster's metadata then
@@ -113,6 +114,9 @@ func (g *Group) applyMember(k record.Key, v record.Value) (before record.Value) 
 	}
 	if m.Info == nil && m.Target == nil && m.Current == nil {
 		delete(g.members, k.ID)
+	}
+	if g.joined == 0 {
+		g.reserved = 0
 	}
 	return before
 }
@@ -200,10 +204,13 @@ func size(k record.Key, v record.Value) int {
 }
 
 // Bytes is what the group takes of the heap, by estimate.
-func (g *Group) Bytes() int { return groupCost + len(g.name) + g.bytes }
+func (g *Group) Bytes() int {
+	return groupCost + len(g.name) + g.bytes + max(g.reserved-len(g.owners), 0)*ownedCost
+}
 
 // Loaded ends a load: what is left of members that are none is forgotten, as a broken log may have.
 func (g *Group) Loaded() {
+	g.reserved = len(g.owners)
 	for id, m := range g.members {
 		if m.Info == nil {
 			g.Apply(record.Key{Kind: record.KindTarget, ID: id}, nil)

@@ -59,7 +59,11 @@ func (t *Turn) retarget() {
 		return
 	}
 	a, partitions := t.assigning()
-	if g.target != nil && assign.Heavy(len(a.members), partitions) {
+	more := (partitions - max(g.reserved, len(g.owners))) * (ownedCost + partitionCost)
+	if g.target != nil && !t.Spare(more) { // the first ones come with a join, and none is let in after too large ones
+		return
+	}
+	if g.reserved = partitions; g.target != nil && assign.Heavy(len(a.members), partitions) {
 		g.assigning, t.Assign = a, a
 		return
 	}

@@ -43,7 +43,8 @@ type World struct {
 	Now      int64 // milliseconds since the epoch
 	Topics   Topics
 	Catalog  Catalog
-	MemberID func() string // a new one
+	MemberID func() string        // a new one
+	Spare    func(bytes int) bool // whether the group may hold so many more
 }
 
 // Turn serves requests of one group, whose changes are stored in one go.

@@ -69,6 +69,7 @@ func (s *stage) topic(name string, partitions int32) {
 func (s *stage) world() World {
 	names := slices.Collect(maps.Keys(s.topics))
 	return World{
+		Spare: func(int) bool { return true },
 		Options: Options{
 			MaxSize: s.max, Assignors: []string{assign.Uniform, assign.Range},
 			HeartbeatInterval: 5000, AssignmentInterval: 1000, RegexRefresh: 600_000,
@@ -96,7 +97,7 @@ func (s *stage) turn(fail bool, do func(*Turn)) {
 		s.jobs = append(s.jobs, func(t *Turn) { t.Assigned(a, a.Run()) })
 	}
 	if m := turn.Match; m != nil {
-		s.jobs = append(s.jobs, func(t *Turn) { t.Matched(m, m.Run(1<<20), func(int) bool { return true }) })
+		s.jobs = append(s.jobs, func(t *Turn) { t.Matched(m, m.Run(1<<20)) })
 	}
 	s.check()
 }

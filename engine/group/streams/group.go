@@ -26,6 +26,7 @@ type Group struct {
 	seen       int64  // version of the topics that the plan is for
 	delayed    bool   // it waits for others to join
 	assigning  *Job   // a helper computes targets
+	reserved   int    // tasks of the last targets: they count before members have taken them
 	endpoints  int32  // rises when tasks move between members that have endpoints
 	shutdownBy string // who wants the application to shut down
 }
@@ -114,6 +115,9 @@ func (g *Group) applyMember(k record.Key, v record.Value) (before record.Value) 
 	if m.Info == nil && m.Target == nil && m.Current == nil {
 		delete(g.members, k.ID)
 	}
+	if g.joined == 0 {
+		g.reserved = 0
+	}
 	return before
 }
 
@@ -201,7 +205,9 @@ func pairs(list []record.Pair) (n int) {
 }
 
 // Bytes is what the group takes of the heap, by estimate.
-func (g *Group) Bytes() int { return groupCost + len(g.name) + g.bytes }
+func (g *Group) Bytes() int {
+	return groupCost + len(g.name) + g.bytes + max(g.reserved-len(g.processes), 0)*heldCost
+}
 
 // forget ends a load: what is left of members that are none goes, as a broken log may have.
 func (g *Group) forget() {

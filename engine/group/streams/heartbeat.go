@@ -329,6 +329,7 @@ func (t *Turn) Loaded() {
 	if t.g.forget(); len(t.g.Members()) == 0 { // one that was nearly deleted has lost its timer and its helper
 		t.g.delayed, t.g.assigning = false, nil
 	}
+	t.g.reserved = max(t.g.reserved, len(t.g.processes))
 	for _, m := range t.g.Members() {
 		t.Timers = append(t.Timers, Timer{timerSession + m.ID, t.SessionTimeout})
 		if m.current().State == record.Unrevoked {

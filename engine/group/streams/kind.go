@@ -16,7 +16,7 @@ const KindName = "streams"
 
 // Service is what the streams groups of a core need of it.
 type Service struct {
-	World func(group string) World // but for Now
+	World func(group string) World // but for Now and Spare
 }
 
 // Kind is how streams groups are among the groups of a coordinator.
@@ -40,7 +40,7 @@ type members struct {
 // turn does something with the group, and hands on what comes of it.
 func (m *members) turn(t *group.Turn, do func(t *Turn)) {
 	w := m.service.World(m.name)
-	w.Now = t.Now.Wall
+	w.Now, w.Spare = t.Now.Wall, t.Spare
 	own := m.Begin(w)
 	do(own)
 	for _, c := range own.Changes {

@@ -82,7 +82,7 @@ func (s *stage) set(name string, partitions int32) {
 }
 
 func (s *stage) world() World {
-	return World{Options: s.o, Now: s.now, Topics: s.topics, Version: s.image}
+	return World{Options: s.o, Now: s.now, Topics: s.topics, Version: s.image, Spare: func(int) bool { return true }}
 }
 
 // turn does something with a group and stores what it changed, unless it fails.

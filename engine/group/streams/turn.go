@@ -47,6 +47,7 @@ type World struct {
 	Version int64 // of the topics: it rises with every change of them, and may rise without one
 	// Failed says why an internal topic could not be created, lately; nil: all can.
 	Failed func(topic string) string
+	Spare  func(bytes int) bool // whether the group may hold so many more
 }
 
 // Turn serves requests of one group, whose changes are stored in one go.
@@ -185,12 +186,30 @@ func (t *Turn) retarget() (wait string) {
 	for _, m := range g.Members() {
 		j.members = append(j.members, *m)
 	}
-	if assign.Heavy(len(j.members), tasks) {
+	copies := j.copies()
+	if !t.Spare((copies - max(g.reserved, len(g.processes))) * (taskCost + heldCost)) {
+		return "Assignment delayed because the memory for groups is used up."
+	}
+	if g.reserved = copies; assign.Heavy(len(j.members), tasks) {
 		g.assigning, t.Assign = j, j
 		return ""
 	}
 	t.assigned(j, j.Run())
 	return ""
+}
+
+// copies is how many tasks the targets will have, active and standby. A process has one of each at most.
+func (j *Job) copies() (n int) {
+	processes := make(map[string]bool)
+	for i := range j.members {
+		processes[j.members[i].Info.Process] = true
+	}
+	for _, p := range j.parts {
+		if n += int(p.tasks); len(p.Changelogs) > 0 {
+			n += int(p.tasks) * min(j.standbys, len(processes)-1)
+		}
+	}
+	return n
 }
 
 // Run computes the targets of the members. It is pure, and may take milliseconds.
