@@ -11,9 +11,12 @@ import (
 	"millrace/internal/clock"
 )
 
+// apart is where nobody else comes: on 127.0.0.1 clients of other packages' tests try ports that were once theirs.
+const apart = "127.0.9.1:0"
+
 func (h *harness) listen() (fd *int32, addr string) {
 	h.t.Helper()
-	f, addr, err := Listen("127.0.0.1:0", 1024)
+	f, addr, err := Listen(apart, 1024)
 	if err != nil {
 		h.t.Fatal(err)
 	}

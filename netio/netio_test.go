@@ -159,7 +159,7 @@ func (h *harness) mem(n int) []byte {
 // the story closes them (then it says so by -1).
 func (h *harness) tcp() (a, b *int32) {
 	h.t.Helper()
-	lfd, addr, err := Listen("127.0.0.1:0", 16)
+	lfd, addr, err := Listen(apart, 16)
 	if err != nil {
 		h.t.Fatal(err)
 	}
