@@ -91,6 +91,16 @@ func TestOnABroker(t *testing.T) {
 			t.Errorf("once more: %d messages in %.1f s, void %q", again.Received, again.Seconds, again.Void)
 		}
 	})
+	t.Run("a group that stops at an offset", func(t *testing.T) {
+		c := short(workload.Consume, p.Addr)
+		c.Topic, c.Create, c.Group, c.Commit, c.Duration, c.Warmup = "raw", false, "to", 100*time.Millisecond, time.Minute, 0
+		for _, step := range [][2]int64{{100, 100}, {50, 0}, {300, 200}} {
+			c.To = step[0]
+			if r := run(t, context.Background(), c); r.Received != 4*step[1] {
+				t.Errorf("%d messages to offset %d of 4 partitions", r.Received, c.To)
+			}
+		}
+	})
 	t.Run("transactions", func(t *testing.T) {
 		w := short(workload.Txn, p.Addr)
 		w.Topic = "txn"

@@ -46,10 +46,11 @@ type group struct {
 
 // consumer is one member.
 type consumer struct {
-	g    *group
-	cl   *kgo.Client
-	rec  *measure.Shared
-	wire wire
+	g     *group
+	cl    *kgo.Client
+	rec   *measure.Shared
+	wire  wire
+	marks bool // it commits what it has counted: a poll may bring more than it is to read
 }
 
 func newGroup(ctx context.Context, l *load, n int) (*group, error) {
@@ -109,6 +110,9 @@ func newConsumer(g *group, n int) (*consumer, error) {
 			opts = append(opts, kgo.AutoCommitInterval(w.Commit))
 		} else {
 			opts = append(opts, kgo.DisableAutoCommit())
+		}
+		if c.marks = w.Commit > 0 && w.To > 0; c.marks {
+			opts = append(opts, kgo.AutoCommitMarks())
 		}
 	}
 	var err error
@@ -290,6 +294,9 @@ func (c *consumer) take(f kgo.Fetches, now int64) {
 				if l.w.To > 0 && rec.Offset >= l.w.To {
 					g.next[place].Store(rec.Offset)
 					break
+				}
+				if c.marks {
+					c.cl.MarkCommitRecords(rec)
 				}
 				if !g.advance(place, rec.Offset) || rec.Attrs.IsControl() {
 					continue
@@ -474,7 +481,11 @@ func (c *consumer) close() {
 	if w := c.g.l.w; w.Commit > 0 && !w.Direct() {
 		within, cancel := context.WithTimeout(context.Background(), closeLimit/2)
 		defer cancel()
-		_ = c.cl.CommitUncommittedOffsets(within) // the next run reads a little twice otherwise
+		commit := c.cl.CommitUncommittedOffsets
+		if c.marks {
+			commit = c.cl.CommitMarkedOffsets
+		}
+		_ = commit(within) // the next run reads a little twice otherwise
 	}
 	c.cl.CloseAllowingRebalance()
 }
