@@ -298,7 +298,18 @@ func TestRefusals(t *testing.T) {
 		must(t, f.WriteFile(in("file"), nil))
 		list := func(name string) error { _, err := f.List(in(name)); return err }
 		stat := func(name string) error { _, err := f.Stat(in(name)); return err }
+		space := func(name string) error { _, err := f.Space(in(name)); return err }
+		readOnly, err := f.Open(in("file"), ReadOnly, false)
+		must(t, err)
+		defer readOnly.Close()
+		_, before := readOnly.ReadAt(make([]byte, 1), -1)
 		for i, c := range []struct{ got, want error }{
+			{before, syscall.EINVAL},
+			{readOnly.Truncate(0), syscall.EINVAL},
+			{readOnly.Preallocate(0, 1), syscall.EBADF},
+			{Resize(f, in("file"), ReadWrite, -1), syscall.EINVAL},
+			{space("none"), syscall.ENOENT},
+			{f.SyncDir(in("file")), syscall.ENOTDIR},
 			{f.Rename(in("full"), in("empty")), syscall.EEXIST},
 			{f.Rename(in("empty"), in("full")), syscall.EEXIST},
 			{f.Rename(in("file"), in("empty")), syscall.EEXIST},

@@ -513,9 +513,12 @@ func (m *Mem) Lock(name string) (unlock func() error, err error) {
 }
 
 // Space is what SetCapacity leaves, or a lot without it.
-func (m *Mem) Space(string) (Space, error) {
+func (m *Mem) Space(dir string) (Space, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.find(dir) == nil {
+		return Space{}, pathError("statfs", dir, m.absent(dir))
+	}
 	if m.capacity == 0 {
 		return Space{Free: 1 << 40, Total: 1 << 40}, nil
 	}

@@ -127,6 +127,9 @@ func (m *Mem) SyncDir(dir string) error {
 	if n == nil {
 		return pathError(opSyncDir, dir, syscall.ENOENT)
 	}
+	if !n.dir {
+		return pathError(opSyncDir, dir, syscall.ENOTDIR)
+	}
 	if m.lying {
 		return nil
 	}

@@ -62,7 +62,7 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 func (*Mem) WriteAll(writes []Write) { writeEach(writes) }
 
 func (f *memFile) read(p []byte, off int64) (int, error) {
-	if !f.aligned(p, off) {
+	if off < 0 || !f.aligned(p, off) {
 		return 0, syscall.EINVAL
 	}
 	return f.n.read(p, off), nil
@@ -95,10 +95,14 @@ func (f *memFile) Size() (int64, error) {
 func (f *memFile) Truncate(size int64) error {
 	err := f.enter("truncate")
 	defer f.m.mu.Unlock()
-	if err == nil {
-		f.m.truncate(&f.n.content, size)
+	if err != nil {
+		return err
 	}
-	return err
+	if f.readOnly || size < 0 {
+		return pathError("truncate", f.name, syscall.EINVAL)
+	}
+	f.m.truncate(&f.n.content, size)
+	return nil
 }
 
 // Preallocate reserves space and extends the size; what was never written reads
@@ -108,6 +112,9 @@ func (f *memFile) Preallocate(off, n int64) error {
 	defer f.m.mu.Unlock()
 	if err != nil {
 		return err
+	}
+	if f.readOnly {
+		return pathError("preallocate", f.name, syscall.EBADF)
 	}
 	if off < 0 || n <= 0 {
 		return pathError("preallocate", f.name, syscall.EINVAL)
