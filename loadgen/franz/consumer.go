@@ -290,14 +290,13 @@ func (c *consumer) take(f kgo.Fetches, now int64) {
 			if place < 0 {
 				return
 			}
+			var last *kgo.Record
 			for _, rec := range p.Records {
 				if l.w.To > 0 && rec.Offset >= l.w.To {
 					g.next[place].Store(rec.Offset)
 					break
 				}
-				if c.marks {
-					c.cl.MarkCommitRecords(rec)
-				}
+				last = rec
 				if !g.advance(place, rec.Offset) || rec.Attrs.IsControl() {
 					continue
 				}
@@ -306,6 +305,9 @@ func (c *consumer) take(f kgo.Fetches, now int64) {
 				if g.message(r, place, rec, now) {
 					own++
 				}
+			}
+			if c.marks && last != nil {
+				c.cl.MarkCommitRecords(last)
 			}
 			if l.w.Again && g.next[place].Load() >= g.until(place) {
 				over = append(over, place)
