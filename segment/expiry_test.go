@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"syscall"
 	"testing"
 	"time"
 
@@ -126,6 +127,25 @@ func TestBackfilledRecordsStayForOneCheck(t *testing.T) {
 	if r.elapse(time.Minute + retentionEvery); old.Marks().Start != 1 {
 		t.Error("it stays for good")
 	}
+	r.stop()
+}
+
+func TestBackfilledRecordsDoNotHoldAFullDisk(t *testing.T) {
+	r := newRig(t, 0)
+	r.o.RetentionCheck = 5 * time.Minute
+	r.topic(1, 1, DefaultConfig())
+	r.open()
+	s, l := r.shards[0], r.log(firstTP)
+	r.put(l, makeBatch(t, 1, 100, 1, 1))
+	r.settle()
+	if r.elapse(time.Minute); l.Marks().Start != 0 {
+		t.Fatal("it goes while there is room")
+	}
+	s.wait("writing", syscall.ENOSPC)
+	if s.enforceRetention(l); l.Marks().Start != 1 {
+		t.Error("it stays")
+	}
+	r.elapse(time.Minute)
 	r.stop()
 }
 

@@ -110,3 +110,14 @@ func TestLargeBufferThatNeedNotGrow(t *testing.T) {
 		t.Errorf("%d bytes are booked for %d", w.s.large.held, held)
 	}
 }
+
+// Three quarters of a frame are in time after half of framePace, however large it is.
+func TestPaceOfHugeFrames(t *testing.T) {
+	w := newWorld(t, 64<<20)
+	w.connect(1)
+	huge := w.s.slots[0]
+	huge.in.need, huge.in.wr, huge.large.spent = 400<<20, 300<<20, framePace/2
+	if w.s.pace(huge, 0, true); !huge.open() {
+		t.Errorf("it is closed: %v", w.notes)
+	}
+}

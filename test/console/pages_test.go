@@ -128,6 +128,26 @@ func TestLiveTailLeavesNoHole(t *testing.T) {
 	}
 }
 
+// A hole that no tick gets through is given up: else every tick would read it again.
+func TestLiveTailGoesBackOnce(t *testing.T) {
+	b := broker.Start(t, "")
+	visitor{t: t, base: "http://" + b.Admin}.do("create-topic", "", "topic", "t")
+	cl := client(t, b.Addr)
+	for range 10 {
+		must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+	}
+	s := browse.Scan{Topic: "t", Partition: -1, Most: 50}
+	for i, reads := range []bool{true, true, false} {
+		cut, cancel := context.WithCancel(t.Context())
+		s.Match = func(*kgo.Record) bool { cancel(); return true }
+		before := s.Seen
+		must(t, s.Run(cut, []kgo.Opt{kgo.SeedBrokers(b.Addr)}))
+		if cancel(); s.Seen > before != reads {
+			t.Errorf("tick %d reads %d records", i, s.Seen-before)
+		}
+	}
+}
+
 // A broker whose figures are missing must not look like one without trouble, at any tick of a live page.
 func TestSilentPeerStaysAnAlarm(t *testing.T) {
 	c := (&brokers.Cluster{Program: broker.Binary(t), Dir: t.TempDir()}).Add(3)
