@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -119,6 +120,33 @@ func TestBombsAreTurnedAway(t *testing.T) {
 		}
 		if p := produced(t, r.ask(fd, request([]byte("key")))); p.ErrorCode != 0 {
 			t.Fatalf("a valid large batch: %+v", p)
+		}
+	}
+}
+
+// A mistake costs its sender a second, a habit more.
+func TestBombsAgainRestLonger(t *testing.T) {
+	r := newRig(t, 1)
+	r.create("t", 1, raftmeta.Config{Name: "cleanup.policy", Value: "compact"})
+	var b batch.Builder
+	b.Reset(batch.Options{Codec: batch.Zstd})
+	b.Add(1_700_000_000_000, nil, make([]byte, 2*batch.UsualInflated), nil)
+	v, _ := b.Finish()
+	fd, bomb := r.connect(0), produceRequest("t", 0, v)
+	for i, rest := range []time.Duration{bombRest, againRest, againRest, bombRest} {
+		if i == 3 {
+			r.now.Mono = r.now.Mono.Add(suspectFor)
+			fd = r.connect(0)
+		}
+		r.write(fd, pipeline(bomb))
+		r.now.Mono = r.now.Mono.Add(rest - heldGap)
+		if r.run(); len(r.ends[fd].got) > 0 {
+			t.Fatalf("bomb %d is answered before %v", i, rest)
+		}
+		r.now.Mono = r.now.Mono.Add(heldGap)
+		r.run()
+		if p := produced(t, r.answer(fd, bomb)); protocol.Code(p.ErrorCode) != protocol.InvalidRecord {
+			t.Fatalf("bomb %d: %+v", i, p)
 		}
 	}
 }

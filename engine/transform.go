@@ -42,9 +42,11 @@ const (
 	copiedBelow = 64 << 10
 	// faultsMax is how many records are named in refusals: of a batch, and of what one request brings a core.
 	faultsMax = 1000
-	// After a large batch was inflated in vain, those of suspects are turned away for bombRest. Its sender's network
-	// is a suspect for suspectFor; when there are suspectsMax, all are forgotten.
+	// After a large batch was inflated in vain, those of suspects are turned away for bombRest, or for againRest if a
+	// suspect has sent it. Its sender's network is a suspect for suspectFor; when there are suspectsMax, all are
+	// forgotten.
 	bombRest    = time.Second
+	againRest   = 4 * time.Second
 	suspectFor  = 10 * time.Minute
 	suspectsMax = 4096
 	// Such answers go out heldGap apart, but within heldMax.
@@ -160,13 +162,22 @@ func (t *transformPool) ended(c *Core, j *transformJob, res transformed) {
 		return
 	}
 	if res.code != protocol.None && j.spec.inflated > batch.UsualInflated {
-		if t.suspects == nil || len(t.suspects) >= suspectsMax {
-			t.suspects = make(map[string]clock.Instant)
-		}
-		t.suspects[j.network()], t.restUntil = c.now.Mono.Add(suspectFor), c.now.Mono.Add(bombRest)
+		t.suspect(j.network(), c.now.Mono)
 		t.holdAnswer(c, j)
 	}
 	t.finish(c, j, res)
+}
+
+// suspect notes who has sent a bomb, and begins a rest.
+func (t *transformPool) suspect(network string, now clock.Instant) {
+	rest := bombRest
+	if t.suspects[network] > now {
+		rest = againRest
+	}
+	if t.suspects == nil || len(t.suspects) >= suspectsMax {
+		t.suspects = make(map[string]clock.Instant)
+	}
+	t.suspects[network], t.restUntil = now.Add(suspectFor), max(t.restUntil, now.Add(rest))
 }
 
 // turnsAway refuses the large batch of a suspect while those rest, with a code that has it sent again. Queued, it would
