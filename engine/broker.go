@@ -383,9 +383,12 @@ func (b *Broker) launch() error {
 	if b.others == nil {
 		server.Dir = cmp.Or(b.cfg.JournalDir, b.cfg.DataDir)
 	}
-	for i, cpu := range server.Processors() {
-		d := &driver{core: b.cores[i], ring: b.rings[i], jobs: b.jobs, cpu: cpu, done: make(chan struct{})}
-		b.drivers = append(b.drivers, d)
+	cpus := server.Processors()
+	spare := sched.Beside(cpus)
+	for i, cpu := range cpus {
+		b.drivers = append(b.drivers, &driver{
+			core: b.cores[i], ring: b.rings[i], jobs: b.jobs, spare: spare, cpu: cpu, done: make(chan struct{}),
+		})
 	}
 	for _, d := range b.drivers {
 		go d.run(b.cfg.Clock)

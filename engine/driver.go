@@ -25,11 +25,12 @@ const (
 
 // driver runs one core on one ring.
 type driver struct {
-	core *Core
-	ring netio.Ring
-	jobs helpers
-	cpu  int // to pin to; −1: let the kernel choose
-	done chan struct{}
+	core  *Core
+	ring  netio.Ring
+	jobs  helpers
+	spare *sched.Spare // for those that compute
+	cpu   int          // to pin to; −1: let the kernel choose
+	done  chan struct{}
 }
 
 // run turns until the core says that it has ended. It keeps its thread to itself.
@@ -89,7 +90,7 @@ func (d *driver) reap(buf []netio.Completion, out *Output, yield bool, clk clock
 // take completions.
 func (d *driver) submit(out *Output, buf []netio.Completion) {
 	for i := range out.Jobs {
-		d.jobs[out.Jobs[i].Lane].run(out.Jobs[i], d.core)
+		d.jobs[out.Jobs[i].Lane].run(out.Jobs[i], d.core, d.spare)
 		out.Jobs[i] = Job{}
 	}
 	ops := out.Ops
@@ -131,17 +132,18 @@ func (h helpers) wait() {
 	}
 }
 
-func (p *jobPool) run(j Job, c *Core) {
+func (p *jobPool) run(j Job, c *Core, spare *sched.Spare) {
 	then := j.Then
-	work := j.Run
-	if j.Computes {
-		work = func() (v any) {
-			sched.Preemptible(func() { v = j.Run() })
-			return v
-		}
-	}
 	p.push(func() {
-		v := work()
+		var v any
+		switch work := func() { v = j.Run() }; {
+		case !j.Computes:
+			work()
+		case j.Lane == laneCrypto: // short, and a handshake is a coroutine
+			sched.Preemptible(work)
+		default:
+			spare.Run(func() { sched.Preemptible(work) })
+		}
 		c.inbox.Post(func(c *Core) { then(c, v) })
 	})
 }

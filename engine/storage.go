@@ -102,7 +102,9 @@ func (c *Core) storage() {
 		case segment.Opens:
 			c.jobs = append(c.jobs, Job{Run: j.Run, Then: done, Lane: laneOpen})
 		case segment.Inflates:
-			c.jobs = append(c.jobs, Job{Run: j.Run, Then: done, Lane: laneSearch})
+			c.jobs = append(c.jobs, Job{Run: j.Run, Then: done, Lane: laneSearch, Computes: true})
+		case segment.Computes:
+			c.jobs = append(c.jobs, Job{Run: j.Run, Then: done, Computes: true})
 		default:
 			c.work(j.Run, done)
 		}

@@ -39,7 +39,7 @@ type Output struct {
 type Job struct {
 	Run      func() any
 	Then     func(c *Core, v any)
-	Computes bool // for long, without waiting for anything
+	Computes bool // for long, and seldom waits
 	Lane     Lane
 }
 

@@ -153,7 +153,7 @@ func (t *cleaning) end() {
 func (s *Shard) stepRound(t *cleaning) {
 	t.state = cleanStepping
 	budget := int64(min(max(s.clean.cfg.rate()/4, leastStep), cleanStep))
-	s.job(jobClean, t, func() any { return t.step(budget) })
+	s.job(jobClean, t, func() any { return t.step(budget) }).Does = Computes
 }
 
 // rate is what one round may read and write in a second.

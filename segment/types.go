@@ -161,6 +161,7 @@ const (
 	Short         // it does not block: the core's own thread may do it, between two turns
 	Opens         // a small file for a reader, of which there may be thousands: few had better run at a time
 	Inflates      // a client's batch, which may take long: what writes must not wait for that
+	Computes      // for long, between its reads and writes
 )
 
 // Result answers Read, FindTime and FindMaxTime.
