@@ -56,20 +56,24 @@ func TestCompressionBomb(t *testing.T) {
 	}
 }
 
+var inZstd = batch.Options{Codec: batch.Zstd}
+
+// zeros is a request with one record of so many, for a partition of "t".
+func zeros(partition int32, o batch.Options, key []byte, size int) *kmsg.ProduceRequest {
+	var b batch.Builder
+	b.Reset(o)
+	b.Add(1_700_000_000_000, key, make([]byte, size), nil)
+	v, _ := b.Finish()
+	return produceRequest("t", partition, v)
+}
+
 // A batch of usual size does not wait for the bombs that came before it.
 func TestBombsHoldUpNobody(t *testing.T) {
 	r := newRig(t, 1)
 	r.create("t", 2, raftmeta.Config{Name: "cleanup.policy", Value: "compact"})
-	request := func(partition int32, size int) *kmsg.ProduceRequest {
-		var b batch.Builder
-		b.Reset(batch.Options{Codec: batch.Zstd})
-		b.Add(1_700_000_000_000, []byte("key"), make([]byte, size), nil)
-		v, _ := b.Finish()
-		return produceRequest("t", partition, v)
-	}
 	const bombs = 20
 	attacker, honest := r.connect(0), r.connect(0)
-	bomb, usual := request(0, 2*batch.UsualInflated), request(1, 1000)
+	bomb, usual := zeros(0, inZstd, []byte("key"), 2*batch.UsualInflated), zeros(1, inZstd, []byte("key"), 1000)
 	r.ends[attacker].in = bytes.Repeat(formatter.AppendRequest(nil, bomb, 1), bombs)
 	r.ends[honest].in = formatter.AppendRequest(nil, usual, 1)
 	for _, fd := range []int32{attacker, honest} {
@@ -96,13 +100,7 @@ func TestBombsHoldUpNobody(t *testing.T) {
 func TestBombsAreTurnedAway(t *testing.T) {
 	r := newRig(t, 2)
 	r.create("t", 1, raftmeta.Config{Name: "cleanup.policy", Value: "compact"})
-	request := func(key []byte) *kmsg.ProduceRequest {
-		var b batch.Builder
-		b.Reset(batch.Options{Codec: batch.Zstd})
-		b.Add(1_700_000_000_000, key, make([]byte, 2*batch.UsualInflated), nil)
-		v, _ := b.Finish()
-		return produceRequest("t", 0, v)
-	}
+	request := func(key []byte) *kmsg.ProduceRequest { return zeros(0, inZstd, key, 2*batch.UsualInflated) }
 	for core := range r.cores {
 		fd, bomb := r.connect(core), request(nil)
 		r.write(fd, bytes.Repeat(formatter.AppendRequest(nil, bomb, 1), 5))
@@ -128,11 +126,7 @@ func TestBombsAreTurnedAway(t *testing.T) {
 func TestBombsAgainRestLonger(t *testing.T) {
 	r := newRig(t, 1)
 	r.create("t", 1, raftmeta.Config{Name: "cleanup.policy", Value: "compact"})
-	var b batch.Builder
-	b.Reset(batch.Options{Codec: batch.Zstd})
-	b.Add(1_700_000_000_000, nil, make([]byte, 2*batch.UsualInflated), nil)
-	v, _ := b.Finish()
-	fd, bomb := r.connect(0), produceRequest("t", 0, v)
+	fd, bomb := r.connect(0), zeros(0, inZstd, nil, 2*batch.UsualInflated)
 	for i, rest := range []time.Duration{bombRest, againRest, againRest, bombRest} {
 		if i == 3 {
 			r.now.Mono = r.now.Mono.Add(suspectFor)
@@ -155,19 +149,11 @@ func TestBombsAgainRestLonger(t *testing.T) {
 func TestTurnedAwayIsNotOvertaken(t *testing.T) {
 	r := newRig(t, 1)
 	r.create("t", 1, raftmeta.Config{Name: "cleanup.policy", Value: "compact"})
-	request := func(o batch.Options, key []byte, size int) kmsg.Request {
-		var b batch.Builder
-		b.Reset(o)
-		b.Add(1_700_000_000_000, key, make([]byte, size), nil)
-		v, _ := b.Finish()
-		return produceRequest("t", 0, v)
-	}
 	fd, key, large := r.connect(0), []byte("key"), 2*batch.UsualInflated
 	first := batch.Options{Codec: batch.Zstd, Idempotent: true, ProducerID: 7}
 	second := first
 	second.BaseSequence = 1
-	all := []kmsg.Request{request(batch.Options{Codec: batch.Zstd}, nil, large), request(first, key, large),
-		request(second, key, 10)}
+	all := []kmsg.Request{zeros(0, inZstd, nil, large), zeros(0, first, key, large), zeros(0, second, key, 10)}
 	r.write(fd, pipeline(all...))
 	r.now.Mono = r.now.Mono.Add(heldMax)
 	r.run()

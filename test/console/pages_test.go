@@ -110,14 +110,20 @@ func TestBrowsingIsBounded(t *testing.T) {
 	v.want(200, "GET /topic/messages?name=wide", "the newest of 0")
 }
 
-// The newest are read first. If a tick of the live tail ends there, the next one has to bring the others.
-func TestLiveTailLeavesNoHole(t *testing.T) {
+// withTenBatches is a broker whose topic "t" has those, of one record each.
+func withTenBatches(t *testing.T) *broker.Process {
 	b := broker.Start(t, "")
 	visitor{t: t, base: "http://" + b.Admin}.do("create-topic", "", "topic", "t")
 	cl := client(t, b.Addr)
 	for range 10 {
 		must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
 	}
+	return b
+}
+
+// The newest are read first. If a tick of the live tail ends there, the next one has to bring the others.
+func TestLiveTailLeavesNoHole(t *testing.T) {
+	b := withTenBatches(t)
 	cut, cancel := context.WithCancel(t.Context())
 	s := browse.Scan{Topic: "t", Partition: -1, Most: 50, Match: func(*kgo.Record) bool { cancel(); return true }}
 	for i, ctx := range []context.Context{cut, t.Context(), t.Context()} {
@@ -130,12 +136,7 @@ func TestLiveTailLeavesNoHole(t *testing.T) {
 
 // A hole that no tick gets through is given up: else every tick would read it again.
 func TestLiveTailGoesBackOnce(t *testing.T) {
-	b := broker.Start(t, "")
-	visitor{t: t, base: "http://" + b.Admin}.do("create-topic", "", "topic", "t")
-	cl := client(t, b.Addr)
-	for range 10 {
-		must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
-	}
+	b := withTenBatches(t)
 	s := browse.Scan{Topic: "t", Partition: -1, Most: 50}
 	for i, reads := range []bool{true, true, false} {
 		cut, cancel := context.WithCancel(t.Context())
