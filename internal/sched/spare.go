@@ -29,8 +29,8 @@ func Beside(cores []int) *Spare {
 	return s
 }
 
-// Run keeps work on the spare processors while there is one for it. Further work runs anywhere, so that no processor
-// idles while work waits. Work must not make or resume a coroutine (iter.Pull): those allow no change of locking.
+// Run keeps work on the spare processors while there is one for it. Further work runs anywhere, so that the cores'
+// idle time is used. Work must not make or resume a coroutine (iter.Pull): those allow no change of locking.
 func (s *Spare) Run(work func()) {
 	defer s.free.Add(1)
 	if s.free.Add(-1) < 0 {
