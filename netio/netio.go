@@ -65,7 +65,8 @@ const (
 
 	// OpClose closes a socket or file; what is in flight on it ends with -ECANCELED
 	// or its own result. The last close of a large deleted file takes long: that is
-	// for a helper, not for a ring.
+	// for a helper, not for a ring. Idle says that nothing is in flight: to look for it,
+	// io_uring passes all ops that wait, so that N connections would end in N² steps.
 	OpClose
 	// OpShutdown shuts both directions of a socket down; ends its pending ops. Abort: the
 	// peer gets a reset, and the kernel gives back what it has not acknowledged.
@@ -90,6 +91,7 @@ const (
 	Drained                      // see OpRecv
 	Continued                    // for OpSend: another one follows at once, so a last packet that is not full may wait
 	Small                        // see OpRecv
+	Idle                         // see OpClose
 	CopyMapped                   // for OpSend: the socket gets copies of what is Mapped, not the pages
 )
 

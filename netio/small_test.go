@@ -108,6 +108,27 @@ func TestReadAheadEndsWithItsSocket(t *testing.T) {
 	})
 }
 
+// The receive that the ring keeps armed would hold the socket open behind its descriptor.
+func TestIdleCloseReachesThePeer(t *testing.T) {
+	onEngines(t, Options{}, func(t *testing.T, h *harness) {
+		for _, small := range []bool{true, false} {
+			a, b := h.tcp()
+			if small {
+				h.small(a, b, "first")
+			}
+			end := h.tag()
+			h.submit(Op{Kind: OpRecv, Fd: *a, Mem: h.mem(16), Tag: end})
+			h.nothing(end)
+			h.submit(Op{Kind: OpClose, Flags: Idle, Fd: *b})
+			if u, ok := h.ring.(*uring); ok && !small && u.k.staged() != 1 {
+				t.Errorf("%d submissions, where there is nothing to cancel", u.k.staged())
+			}
+			*b = -1
+			h.want(end, 0)
+		}
+	})
+}
+
 // A socket that nobody reads takes all buffers at most, its sender is held up, and others are served meanwhile.
 func TestFloodAfterSmallReceives(t *testing.T) {
 	onEngines(t, Options{}, func(t *testing.T, h *harness) {

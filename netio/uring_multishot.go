@@ -166,16 +166,20 @@ func (u *uring) cancelWaiting(op *Op) bool {
 }
 
 // forget parts a multishot receive from a socket that is closed, and whose number the next one may have at once.
-func (u *uring) forget(fd int32) {
+// It returns the receive's tag if the kernel has it still, else 0.
+func (u *uring) forget(fd int32) (armed Tag) {
 	m := &u.multishots
 	number := m.of(fd)
 	if number == 0 {
-		return
+		return 0
 	}
 	s := m.At(number)
 	if s.op.Kind != OpNop {
 		u.end(s, -int32(unix.ECANCELED))
 	}
 	s.fd, m.byFd[fd] = -1, 0
-	m.lookAt(number)
+	if m.lookAt(number); s.armed {
+		armed = tagMultishot | Tag(number)
+	}
+	return armed
 }

@@ -212,18 +212,21 @@ func (u *uring) copyVecs(vec []Vec) []iovec {
 
 // stageClose ends what is in flight on the descriptor, then closes it: two slots,
 // which the kernel starts in this order. Without the first, an op in flight would
-// keep the file open behind the closed descriptor.
+// keep the file open behind the closed descriptor. With Idle that can only be the
+// ring's own multishot receive.
 func (u *uring) stageClose(op *Op) bool {
 	if u.k.room() < 2 {
 		return false
 	}
-	u.forget(op.Fd)
-	c, _ := u.k.slot()
-	c.OpCode, c.Fd = codeCancel, op.Fd
-	c.OpcodeFlags = cancelFd | cancelAll
-	c.Flags = sqeSkipSuccess
-	c.UserData = uint64(tagSilent)
-
+	switch armed := u.forget(op.Fd); {
+	case op.Flags&Idle == 0:
+		c, _ := u.k.slot()
+		c.OpCode, c.Fd = codeCancel, op.Fd
+		c.OpcodeFlags = cancelFd | cancelAll
+		u.owe(c, tagSilent)
+	case armed != 0:
+		u.stageOne(&Op{Kind: OpCancel, Target: armed})
+	}
 	e, _ := u.k.slot()
 	e.OpCode, e.Fd = codeClose, op.Fd
 	e.UserData = uint64(op.Tag)

@@ -247,7 +247,7 @@ func (s *Set) Stop() {
 	s.stopping = true
 	for i, fd := range s.admission.listeners {
 		s.cancelAccept(i)
-		s.close(fd)
+		s.op(netio.Op{Kind: netio.OpClose, Fd: fd, Tag: tagNobody})
 	}
 	s.admission.listeners = nil
 	s.releaseHeld()

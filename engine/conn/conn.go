@@ -229,7 +229,10 @@ func (s *Set) release(cn *Conn) {
 	s.core.Gone(cn.session.Host, listener)
 }
 
-func (s *Set) close(fd int32) { s.op(netio.Op{Kind: netio.OpClose, Fd: fd, Tag: tagNobody}) }
+// close is for a socket on which nothing is in flight.
+func (s *Set) close(fd int32) {
+	s.op(netio.Op{Kind: netio.OpClose, Flags: netio.Idle, Fd: fd, Tag: tagNobody})
+}
 
 func (s *Set) op(op netio.Op) { *s.core.Ops = append(*s.core.Ops, op) }
 
