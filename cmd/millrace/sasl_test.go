@@ -45,8 +45,9 @@ func TestSASLFromTheEnvironment(t *testing.T) {
 	}
 	l := o.engine.Listeners[0].SASL
 	want := []sasl.Mechanism{{Name: sasl.Plain, ReauthMillis: 7}, {Name: sasl.ScramSHA512, ReauthMillis: 8}}
+	_, right := scram.Check(l.Users["alice"], "a", "")
 	if !slices.Equal(l.Mechanisms, want) || l.FailureDelay != 9*time.Millisecond || l.ReceiveMax != 10 ||
-		len(l.Users) != 1 || !scram.Matches(l.Users["alice"], "a") {
+		len(l.Users) != 1 || !right {
 		t.Errorf("%+v", l)
 	}
 }

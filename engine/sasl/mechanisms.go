@@ -66,10 +66,16 @@ func (s *Server) plain(l *login, token string) {
 		credential, known = s.users.Strongest(l.user)
 		p.stored = credential
 	}
-	s.check(l, func() any { return scram.Matches(credential, parts[2]) }, func(matches any) {
-		if !matches.(bool) || !known {
+	receipts := s.receipts
+	receipt := receipts[credential.StoredKey]
+	s.check(l, func() (right any) {
+		receipt, right = scram.Check(credential, parts[2], receipt)
+		return right
+	}, func(right any) {
+		if !right.(bool) || !known {
 			s.deny(l, l.invalid(), wrong(known))
 		} else if !s.impersonates(l, parts[0]) {
+			receipts[credential.StoredKey] = receipt
 			s.grant(l, p)
 		}
 	})

@@ -37,6 +37,7 @@ type Server struct {
 	listeners []*Listener
 	chance    *rand.ChaCha8
 	users     *scram.Users
+	receipts  map[string]scram.Receipt // of PLAIN's right passwords, by stored key, since the users last changed
 	failures  backoff
 	waiting   heap.Heap[conn.Ref] // for a helper
 	suspects  heap.Heap[conn.Ref] // the same, of those that conn.Set.Suspect names
@@ -47,7 +48,8 @@ type Server struct {
 // New makes a server for listeners by index, nil where one has no SASL. chance must be its alone.
 func New(core Core, requests *request.Core, listeners []*Listener, chance *rand.ChaCha8) *Server {
 	return &Server{core: core, requests: requests, net: requests.Net, listeners: listeners, chance: chance,
-		users: scram.NewUsers(raftmeta.Empty().Credentials()), failures: backoff{seed: chance.Uint64()}}
+		users: scram.NewUsers(raftmeta.Empty().Credentials()), receipts: make(map[string]scram.Receipt),
+		failures: backoff{seed: chance.Uint64()}}
 }
 
 // login is the state of one connection.
@@ -289,7 +291,7 @@ func (s *Server) Install(users *raftmeta.Credentials) {
 	if users == s.users.Credentials {
 		return
 	}
-	s.users = scram.NewUsers(users)
+	s.users, s.receipts = scram.NewUsers(users), make(map[string]scram.Receipt)
 	for cn := range s.net.All() {
 		l, _ := cn.Login.(*login)
 		if l == nil || l.stored.Name == "" {

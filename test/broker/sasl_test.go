@@ -250,3 +250,28 @@ func TestFirstPasswordIsMissing(t *testing.T) {
 		t.Fatal(said)
 	}
 }
+
+// A password that PLAIN has taken is not derived again. It still counts for its user alone, and only until it changes.
+func TestRememberedPasswords(t *testing.T) {
+	t.Parallel()
+	p := Start(t, t.TempDir(), saslArgs(t, pki.NewIssuer(), "--cores", "1")...)
+	root := client(t, p, kgo.SASL(asRoot.AsSha512Mechanism()))
+	try := func(user, password string, right bool) {
+		t.Helper()
+		for range 2 {
+			err := logIn(t, p.Addr, plain.Auth{User: user, Pass: password}.AsMechanism())
+			if right && err != nil || !right && !errors.Is(err, kerr.SaslAuthenticationFailed) {
+				t.Errorf("%s with %q: %v", user, password, err)
+			}
+		}
+	}
+	for _, password := range []string{"first", "second"} {
+		alterUsers(t, root, nil,
+			kadm.UpsertSCRAM{User: "carol", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: password})
+		try("carol", "first", password == "first")
+		try("carol", "second", password == "second")
+		try("alice", password, false)
+	}
+	alterUsers(t, root, []kadm.DeleteSCRAM{{User: "carol", Mechanism: kadm.ScramSha256}})
+	try("carol", "second", false)
+}

@@ -62,8 +62,19 @@ func FromPassword(u raftmeta.ScramUser, password, salt string, iterations int32)
 	return FromSalted(u, string(salted), salt, iterations), nil
 }
 
-// Matches says whether a credential was made of a password. It takes as long as FromPassword.
-func Matches(c raftmeta.Credential, password string) bool {
+// Receipt is a quick hash of a credential and its password. It must stay in memory, where PLAIN has put the password.
+type Receipt string
+
+// Check says whether a credential was made of a password. That takes as long as FromPassword, unless last is what an
+// earlier Check of these two gave.
+func Check(c raftmeta.Credential, password string, last Receipt) (r Receipt, right bool) {
+	quick := mac(c.Mechanism, c.StoredKey, password)
+	if equal(quick, string(last)) {
+		return last, true
+	}
 	made, err := FromPassword(c.ScramUser, password, c.Salt, c.Iterations)
-	return err == nil && equal(made.StoredKey, c.StoredKey)
+	if err != nil || !equal(made.StoredKey, c.StoredKey) {
+		return "", false
+	}
+	return Receipt(quick), true
 }

@@ -42,8 +42,29 @@ func TestRFC7677(t *testing.T) {
 	if got, err := begun(t).Finish(clientFinal); got != serverFinal {
 		t.Errorf("%q, %v", got, err)
 	}
-	if !Matches(pencil, "pencil") || Matches(pencil, "Pencil") {
+	if !fits(pencil, "pencil", "") || fits(pencil, "Pencil", "") {
 		t.Error("passwords are not told apart")
+	}
+}
+
+func fits(c raftmeta.Credential, password string, last Receipt) bool {
+	_, right := Check(c, password, last)
+	return right
+}
+
+func TestReceipts(t *testing.T) {
+	receipt, _ := Check(pencil, "pencil", "")
+	underivable := pencil
+	underivable.Salt = "a salt of other keys"
+	if !fits(underivable, "pencil", receipt) || fits(underivable, "pencil", "") {
+		t.Error("the key is derived again")
+	}
+	changed, _ := FromPassword(pencil.ScramUser, "pen", pencil.Salt, pencil.Iterations)
+	if fits(pencil, "pen", receipt) || fits(changed, "pencil", receipt) || !fits(changed, "pen", receipt) {
+		t.Error("a receipt counts for another password or credential")
+	}
+	if ofWrong, _ := Check(pencil, "pen", receipt); fits(pencil, "pen", ofWrong) {
+		t.Error("a wrong password passes the second time")
 	}
 }
 
@@ -107,7 +128,7 @@ func TestDecoysLookLikeMostUsers(t *testing.T) {
 		return NewUsers(img.Credentials())
 	}
 	c, known := users(1).Strongest("eve")
-	if known || c.Iterations != 8192 || len(c.Salt) != 25 || strings.Trim(c.Salt, base36) != "" || Matches(c, "") {
+	if known || c.Iterations != 8192 || len(c.Salt) != 25 || strings.Trim(c.Salt, base36) != "" || fits(c, "", "") {
 		t.Errorf("known: %v, %d iterations, salt %q", known, c.Iterations, c.Salt)
 	}
 	again, _ := users(1).Find("eve", raftmeta.ScramSHA512)
