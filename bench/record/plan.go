@@ -88,10 +88,12 @@ type Plan struct {
 	Document    string // file with the generated part; "": none
 	Warm        func(ctx context.Context, c *Experiment, variant *Variant) error
 	Out         io.Writer
+
+	awake *os.File // holds keepAwake's request; nil: idle processors may halt
 }
 
 // NewPlan reads the environment: QUICK=1, PAIRS=n, DURATION=5s, WARM=1m (of a JVM), MINUTES=n, FRESH=1,
-// RESULTS=directory, DISTURBED=keep. A side by side of record also knows CORE=1, ROWS=n,n and PUBLISH=1;
+// RESULTS=directory, DISTURBED=keep, AWAKE=1. A side by side of record also knows CORE=1, ROWS=n,n and PUBLISH=1;
 // everything else is a short plan, for whoever changes the code: ONLY=name,name, and it begins anew but with
 // FRESH=0.
 func NewPlan(name string, short bool) (*Plan, error) {
@@ -126,7 +128,15 @@ func NewPlan(name string, short bool) (*Plan, error) {
 	return p, nil
 }
 
-func (p *Plan) environment() error {
+// Remove also lets idle processors halt again.
+func (p *Plan) Remove() {
+	if p.awake != nil {
+		_ = p.awake.Close()
+	}
+	p.Workspace.Remove()
+}
+
+func (p *Plan) environment() (err error) {
 	for name, set := range map[string]func(n int){
 		"PAIRS":   func(n int) { p.Rounds = n },
 		"ROUNDS":  func(n int) { p.Rounds = n },
@@ -164,8 +174,11 @@ func (p *Plan) environment() error {
 			*to = d
 		}
 	}
+	if os.Getenv("AWAKE") != "" {
+		p.awake, err = keepAwake(idleDriver, wakeLatency)
+	}
 	p.publish()
-	return nil
+	return err
 }
 
 func list(variable string) []string {
@@ -180,7 +193,7 @@ func (p *Plan) publish() {
 	switch dir := os.Getenv("RESULTS"); {
 	case dir != "":
 		p.Results = dir
-	case p.Keep, (p.Set == Quick || asked) && os.Getenv("PUBLISH") == "":
+	case p.Keep, (p.Set == Quick || asked || p.awake != nil) && os.Getenv("PUBLISH") == "":
 		p.Draft()
 	default:
 		p.Results = p.Workspace.Results()
@@ -220,6 +233,14 @@ func (p *Plan) For(l *Load) time.Duration {
 
 // comparable is what runs must have in common to be put into one table (C2).
 func (p *Plan) comparable(programs []string) string {
-	return fmt.Sprintf("%s: %v after %v, JVM warm after %v, %s", p.id(), p.Length, p.Warmup, p.WarmJVM,
-		strings.Join(programs, ", "))
+	return fmt.Sprintf("%s: %v after %v, JVM warm after %v, %s%s", p.id(), p.Length, p.Warmup, p.WarmJVM,
+		strings.Join(programs, ", "), p.idling())
+}
+
+// idling ends a list of what a figure depends on.
+func (p *Plan) idling() string {
+	if p.awake == nil {
+		return ""
+	}
+	return ", idle processors kept awake"
 }
