@@ -74,6 +74,9 @@ func (s *Shard) Next() clock.Instant {
 	if s.full {
 		at = min(at, s.fullUntil)
 	}
+	if again := s.retention.renameAt; again > s.now.Mono {
+		at = min(at, again)
+	}
 	if s.cut.hungry || s.recoveryBacklog() {
 		at = min(at, s.now.Mono.Add(retryMemory))
 	}

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -127,4 +128,44 @@ func TestFailedRoundClosesItsOutput(t *testing.T) {
 	}
 	faults.Clear()
 	w.stop()
+}
+
+// What could not be deleted for want of descriptors or memory goes when they are back, and is no reason not to stop.
+func TestDeletionsAreTriedAgain(t *testing.T) {
+	for name, rule := range map[string]vfs.Rule{
+		"owner":  {Calls: vfs.CallRead, Name: partdir.Metadata, Err: syscall.EMFILE},
+		"sync":   {Calls: vfs.CallSyncDir, Name: "/log", Err: syscall.EMFILE},
+		"unlink": {Calls: vfs.CallRemove, Name: "/log/t", Err: syscall.ENOMEM},
+	} {
+		begin := func(t *testing.T) (*rig, *vfs.Faults, *Log) {
+			r, faults := newWritten(t, Fsync)
+			rule, first := rule, r.log(firstTP)
+			faults.Add(&rule)
+			r.shards[0].SetStart(first, 14)
+			r.shards[0].Drop(r.log(secondTP))
+			if r.pass(3); faults.Hits(&rule) == 0 || faults.Hits(&rule) > 200 {
+				t.Fatalf("%d calls failed", faults.Hits(&rule))
+			}
+			return r, faults, first
+		}
+		t.Run(name, func(t *testing.T) {
+			r, faults, first := begin(t)
+			faults.Clear()
+			r.pass(1)
+			dirs, _ := r.fs.List(partdir.Root(r.o.Dir))
+			files, _ := r.fs.List(first.dir())
+			if len(dirs) != 1 || r.logFiles(first.dir()) != 1 || strings.Contains(fmt.Sprint(files), partdir.Deleted) {
+				t.Errorf("left: %v, %v", dirs, files)
+			}
+			r.stop()
+		})
+		t.Run(name+" at a stop", func(t *testing.T) {
+			r, _, _ := begin(t)
+			r.shards[0].Drain()
+			if r.pass(4); !r.shards[0].Drained() {
+				t.Error("it does not end")
+			}
+			r.crash(false)
+		})
+	}
 }

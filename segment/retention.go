@@ -28,6 +28,7 @@ type retention struct {
 	drops   []*Log // dropped, their directories not yet removed
 
 	renameAt    clock.Instant // after a job that had no descriptors
+	warnAt      clock.Instant // of that, at the earliest
 	renaming    int           // jobs that have some of removed or drops
 	unsynced    bool          // files were deleted since the start, which a power loss might bring back
 	forgetAfter int64         // producer.id.expiration.ms
@@ -361,23 +362,32 @@ func (s *Shard) removed(segs []*seg, l removal.Left) {
 	k := &s.retention
 	k.renaming--
 	for _, g := range segs {
-		if c := s.cut.clearing[g.log]; c != nil && vfs.NoSpace(l.Err) && slices.Contains(c.above, g) {
-			// Its log stays frozen, so that the name is nobody else's at the next try. Of others that is not known.
-			s.wait("deleting files", l.Err)
-			k.removed, k.renameAt = append(k.removed, g), s.fullUntil
+		c := s.cut.clearing[g.log]
+		cut := c != nil && slices.Contains(c.above, g)
+		if !vfs.NoSpace(l.Err) || s.draining && !cut {
+			s.nameless(g)
 			continue
 		}
-		s.nameless(g)
+		// The name is nobody else's at the next try: a log that was cut stays frozen, and none begins anew (unused).
+		k.removed, k.renameAt = append(k.removed, g), s.now.Mono.Add(retrySpace)
+		if cut {
+			s.wait("deleting files", l.Err)
+		}
 	}
 	s.rm.Take(s.now.Mono, l)
 	s.noteRemoval(l.Err)
 }
 
 func (s *Shard) noteRemoval(err error) {
-	if vfs.OfSync(err) {
+	switch k := &s.retention; {
+	case err == nil:
+	case vfs.OfSync(err):
 		s.fail("deleting files", err)
-	} else if err != nil {
+	case !vfs.NoSpace(err) || s.draining:
 		s.log.Warn("deleting files failed: the next start does it", "err", err)
+	case s.now.Mono >= k.warnAt:
+		k.warnAt = s.now.Mono.Add(time.Minute)
+		s.log.Warn("deleting files failed: it is tried again", "err", err)
 	}
 }
 

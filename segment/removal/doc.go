@@ -17,4 +17,5 @@
 //	I3  A file is not shortened while its pages are mapped, for up to a minute: answers on their way lie in them.
 //	I4  A file is shortened to a multiple of the largest page. The kernel fills the rest of a page that is cut with
 //	    zeros, and sockets may still have that page, long after the broker is done with it.
+//	I5  What fails for want of space, descriptors or memory is tried again, until the broker stops.
 package removal

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"millrace/internal/clock"
@@ -19,7 +18,7 @@ const (
 	mostFiles = 256
 	// pause is between two steps.
 	pause = 20 * time.Millisecond
-	// A file that is still read is looked at again so often, and waited for so long: Kafka's file.delete.delay.ms.
+	// What has to wait is looked at again so often. Readers are waited for so long: Kafka's file.delete.delay.ms.
 	lookAgain = 100 * time.Millisecond
 	patience  = time.Minute
 )
@@ -27,7 +26,7 @@ const (
 // Queue is what has to go.
 type Queue struct {
 	due     []target
-	held    []target      // by readers
+	held    []target      // by readers, or for want of something (I5)
 	again   clock.Instant // when those are due
 	running bool          // a step is
 	next    clock.Instant
@@ -37,12 +36,14 @@ type Queue struct {
 type target struct {
 	path  string
 	until clock.Instant // readers are waited for; Never before one was met
+
+	name func(vfs.FS) error // gives it that path, durably, if that has failed so far
 }
 
 func targets(paths []string) []target {
 	all := make([]target, len(paths))
 	for i, path := range paths {
-		all[i] = target{path, clock.Never}
+		all[i] = target{path: path, until: clock.Never}
 	}
 	return all
 }
@@ -66,9 +67,7 @@ func (q *Queue) hold(now clock.Instant, held []target) {
 	if len(q.held) == 0 {
 		q.again = now.Add(lookAgain)
 	}
-	for _, t := range held {
-		q.held = append(q.held, target{t.path, min(t.until, now.Add(patience))})
-	}
+	q.held = append(q.held, held...)
 }
 
 // Empty says that nothing is left to delete.
@@ -149,26 +148,51 @@ type Directory struct {
 // Partitions gives directories names that say that they go, durably, and begins to delete them. One stays whose place a
 // topic of the same name has taken.
 func Partitions(files vfs.FS, owners *partdir.Owners, gone []Directory, b Budget) Left {
-	var paths, parents []string
+	var paths []string
+	var later []target
 	var failed error
-	for _, d := range gone {
-		path := partdir.DeletedPath(d.Path, d.Topic)
-		if err := owners.MoveAway(files, d.Path, d.Topic, path); err != nil {
-			failed = cmp.Or(failed, err)
-			continue
-		}
-		paths, parents = append(paths, path), append(parents, filepath.Dir(path))
+	synced := map[string]error{} // by parent
+	errs := make([]error, len(gone))
+	for i, d := range gone {
+		errs[i] = owners.MoveAway(files, d.Path, d.Topic, d.deleted())
 	}
-	slices.Sort(parents)
-	for _, dir := range slices.Compact(parents) {
-		if err := files.SyncDir(dir); err != nil {
-			failed = cmp.Or(failed, err)
-			paths = slices.DeleteFunc(paths, func(path string) bool { return filepath.Dir(path) == dir })
+	for i, d := range gone {
+		err, parent := errs[i], filepath.Dir(d.Path)
+		if _, was := synced[parent]; err == nil && !was {
+			synced[parent] = files.SyncDir(parent)
 		}
+		switch err = cmp.Or(err, synced[parent]); {
+		case err == nil:
+			paths = append(paths, d.deleted())
+		case vfs.NoSpace(err):
+			later = append(later, d.unnamed(owners))
+		}
+		failed = worse(failed, err)
 	}
 	l := some(files, targets(paths), b)
-	l.Err = cmp.Or(failed, l.Err)
+	l.held, l.Err = append(l.held, later...), worse(failed, l.Err)
 	return l
+}
+
+func (d Directory) deleted() string { return partdir.DeletedPath(d.Path, d.Topic) }
+
+// unnamed is the directory as a target that may still have its old name. However late that is taken, it is not another
+// topic's: no id comes again.
+func (d Directory) unnamed(owners *partdir.Owners) target {
+	return target{d.deleted(), clock.Never, func(files vfs.FS) error {
+		if err := owners.MoveAway(files, d.Path, d.Topic, d.deleted()); err != nil {
+			return err
+		}
+		return files.SyncDir(filepath.Dir(d.Path))
+	}}
+}
+
+// worse is the first of two errors, unless the second is of a sync: that must not go unseen.
+func worse(first, second error) error {
+	if vfs.OfSync(second) && !vfs.OfSync(first) {
+		return second
+	}
+	return cmp.Or(first, second)
 }
 
 // Budget is what a step may still delete.
@@ -182,21 +206,27 @@ type Budget struct {
 type outcome uint8
 
 const (
-	removed    outcome = iota // or never will be
+	removed    outcome = iota // unless there is an error
 	unfinished                // the budget is used up
 	stillRead                 // all that is left of it is
 )
 
 // some deletes from the front of the list until the budget is used up, and
-// returns what is left. What cannot be deleted is dropped, with the first error.
+// returns what is left, with the first error. What cannot be deleted is dropped, unless the reason passes (I5).
 func some(files vfs.FS, due []target, b Budget) (l Left) {
 	for ; len(due) > 0 && b.bytes > 0 && b.files > 0; due = due[1:] {
-		how, err := b.remove(files, due[0])
-		if l.Err = cmp.Or(l.Err, err); how == unfinished {
+		t := &due[0]
+		how, err := b.remove(files, t)
+		if l.Err = worse(l.Err, err); how == unfinished {
 			break
 		}
-		if how == stillRead {
-			l.held = append(l.held, due[0])
+		switch {
+		case how == stillRead:
+			t.until = min(t.until, b.now.Add(patience))
+			l.held = append(l.held, *t)
+		case vfs.NoSpace(err) && b.now != clock.Never:
+			b.files--
+			l.held = append(l.held, *t)
 		}
 	}
 	l.due = due
@@ -204,7 +234,13 @@ func some(files vfs.FS, due []target, b Budget) (l Left) {
 }
 
 // remove deletes a file or a directory, or what it may of it.
-func (b *Budget) remove(files vfs.FS, t target) (outcome, error) {
+func (b *Budget) remove(files vfs.FS, t *target) (outcome, error) {
+	if t.name != nil {
+		if err := t.name(files); err != nil {
+			return removed, err
+		}
+		t.name = nil
+	}
 	info, err := files.Stat(t.path)
 	if err != nil {
 		return removed, notMissing(err)
@@ -221,7 +257,7 @@ func (b *Budget) remove(files vfs.FS, t target) (outcome, error) {
 		if b.bytes <= 0 || b.files <= 0 {
 			return unfinished, nil
 		}
-		how, err := b.remove(files, target{filepath.Join(t.path, name), t.until})
+		how, err := b.remove(files, &target{path: filepath.Join(t.path, name), until: t.until})
 		if how == unfinished || err != nil {
 			return how, err
 		}
@@ -234,7 +270,7 @@ func (b *Budget) remove(files vfs.FS, t target) (outcome, error) {
 }
 
 // removeFile unlinks a file, or shortens it when it is larger than what may go.
-func (b *Budget) removeFile(files vfs.FS, t target, size int64) (outcome, error) {
+func (b *Budget) removeFile(files vfs.FS, t *target, size int64) (outcome, error) {
 	if size <= b.bytes {
 		b.bytes, b.files = b.bytes-size, b.files-1
 		return removed, notMissing(files.Remove(t.path))

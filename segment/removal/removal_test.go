@@ -2,11 +2,13 @@ package removal
 
 import (
 	"fmt"
+	"syscall"
 	"testing"
 	"time"
 
 	"millrace/internal/clock"
 	"millrace/internal/vfs"
+	"millrace/segment/partdir"
 )
 
 // steps watches how much one call takes off the disk.
@@ -143,5 +145,18 @@ func TestReadFilesWait(t *testing.T) {
 				t.Errorf("over after %v: %v", now.Sub(0), err)
 			}
 		})
+	}
+}
+
+// A failed sync must stop storage, whatever else has failed in the same job.
+func TestFailedSyncIsTold(t *testing.T) {
+	mem := vfs.NewMem(1)
+	must(t, mem.MkdirAll("/d"))
+	faults := vfs.Faulty(mem)
+	faults.Add(&vfs.Rule{Calls: vfs.CallRead, Name: "/d/a-0", Err: syscall.EACCES})
+	faults.Add(&vfs.Rule{Calls: vfs.CallSyncDir, Name: "/d", Err: syscall.EIO})
+	gone := []Directory{{"/d/a-0", "a"}, {"/d/b-0", "b"}}
+	if l := Partitions(faults, &partdir.Owners{}, gone, Budget{}); !vfs.OfSync(l.Err) || len(l.due)+len(l.held) > 0 {
+		t.Errorf("%+v", l)
 	}
 }
