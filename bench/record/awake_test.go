@@ -20,3 +20,14 @@ func TestAwakeOnlyWithADriver(t *testing.T) {
 		}
 	}
 }
+
+// Files of runs are published without their report.
+func TestRunsSayAwake(t *testing.T) {
+	for _, awake := range []*os.File{nil, os.Stdin} {
+		c := testExperiment(t, 1, 0, []string{"a"}, func(string, int) *Sample { return sample(10, 1, 1) })
+		c.awake = awake
+		if err := c.measured(t.Context()); err != nil || c.Store.Samples[0].Awake != (awake != nil) {
+			t.Errorf("%+v, %v", c.Store.Samples, err)
+		}
+	}
+}

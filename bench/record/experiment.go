@@ -267,6 +267,7 @@ func (c *Experiment) round(ctx context.Context, l *Load, round int, variants []s
 	}
 	c.spent, c.runs = c.spent+time.Since(begin), c.runs+len(samples)
 	for _, s := range samples { // a round that was cut short leaves nothing (C1)
+		s.Awake = c.awake != nil
 		if err := c.Store.Keep(s); err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ type Sample struct {
 	Variant string             `json:"variant"`
 	Round   int                `json:"round"`
 	Command string             `json:"command,omitempty"` // as it can be typed
+	Awake   bool               `json:"awake,omitempty"`   // idle processors were kept from halting
 	Run     *result.Run        `json:"run,omitempty"`
 	Figures map[string]float64 `json:"figures,omitempty"` // what is no figure of a Run
 
