@@ -117,7 +117,7 @@ test-stalled: build ## unit tests of PKGS on a machine that keeps standing still
 .PHONY: test-kernel
 test-kernel: build ## what leans on the kernel, under another Linux with cgroup v2 (KERNEL=a package of Debian, FS=xfs; needs QEMU)
 	TESTED_PROGRAM="$(CURDIR)/bin/millrace" go test -count=1 -p 1 -timeout 30m -exec "$(CURDIR)/test/kernel.sh" \
-		-run 'Mapped|Limit|Queued|Pages|SocketsInACgroup|Reclaim|Removal|WithoutReading|OfTheTail|StartProduceStop' \
+		-run 'Mapped|Limit|Queued|Pages|SocketsInACgroup|Reclaim|Removal|WithoutReading|WithoutRings|OfTheTail|StartProduceStop' \
 		./netio ./internal/vfs ./test/broker
 
 race: ## unit tests under the race detector (needs a C compiler)

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # Runs a command under another Linux than this machine's: a kernel of Debian in QEMU, emulated where there is no KVM.
 #
-#   [KERNEL=linux-image-amd64] [FS=ext4] [MEMORY=6G] test/kernel.sh COMMAND...
+#   [KERNEL=linux-image-amd64] [FS=ext4] [MEMORY=6G] [ACCEL=kvm|tcg] test/kernel.sh COMMAND...
 #
 # KERNEL is the name of a package, which is downloaded and not installed, or its file. The command is root on two
 # processors, with this directory, environment and files, which it can only read. TMPDIR is an empty disk with FS;
 # cgroups are of version 2; the only network is loopback. The exit code is the command's.
+# ACCEL=tcg emulates in spite of a /dev/kvm: inside a VM, that may be unable to boot a kernel.
 # Needs apt, and the packages qemu-system-x86, busybox-static, cpio, kmod and xz-utils.
 set -euo pipefail
 [ $# -gt 0 ] || { echo "usage: $0 COMMAND..." >&2; exit 2; }
@@ -70,7 +71,7 @@ mkfifo "$work/output"
 cat "$work/output" &
 accel=tcg
 [ ! -w /dev/kvm ] || accel=kvm
-qemu-system-x86_64 -accel $accel -cpu max -smp 2 -m "$MEMORY" -nodefaults -display none -no-reboot \
+qemu-system-x86_64 -accel "${ACCEL:-$accel}" -cpu max -smp 2 -m "$MEMORY" -nodefaults -display none -no-reboot \
   -kernel "$tree"/boot/vmlinuz-* -initrd "$work/initrd" -append 'console=ttyS0 quiet panic=-1' \
   -virtfs local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap \
   -drive "file=$work/disk,format=raw,if=virtio,cache=unsafe,discard=unmap" -serial "file:$work/console" \

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -30,10 +31,16 @@ func TestStalledReadersInACgroup(t *testing.T) {
 		for offset := int64(0); offset < batches; offset += apart {
 			readers = append(readers, slowReader(t, p.Dial(t), offset))
 		}
+		closed := 0
 		for _, finish := range readers {
-			if err := finish(); err != nil && firstVersion() != "" { // in the second some are closed
-				t.Fatal(err)
+			err := finish()
+			if errors.Is(err, wire.ErrClosed) && firstVersion() == "" { // the second has no room for all sockets (0066)
+				closed, err = closed+1, nil
 			}
+			must(t, err)
+		}
+		if t.Logf("%d of %d were closed", closed, len(readers)); closed == len(readers) {
+			t.Error("nobody is served")
 		}
 		p.Stop(t)
 	})
