@@ -150,6 +150,7 @@ func (c *Core) Step(in *Input, out *Output) {
 	c.reads.unblockPins(c)
 	c.reads.resume(c)
 	c.net.Flush(c.writers())
+	c.ops, c.lastOps = append(c.ops, c.lastOps...), c.lastOps[:0]
 	c.transforms.start(c)
 	c.noteShort()
 	c.shares.countSessions(c)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/netio"
 	"millrace/protocol/batch"
 )
 
@@ -242,5 +243,26 @@ func TestColdAnswersAreFilled(t *testing.T) {
 		if _, sum := sizes(t, r.ask(fd, f), 2); sum >= whole != k.filled {
 			t.Errorf("%s: %d bytes", name, sum)
 		}
+	}
+}
+
+// A read goes when a commit has ended, but only after what that has to acknowledge.
+func TestAcksGoBeforeReads(t *testing.T) {
+	r, reader, parts := coldRig(t, 1)
+	writer, both := r.connect(0), 0
+	r.watch = func(ops []netio.Op) {
+		ack := slices.IndexFunc(ops, func(op netio.Op) bool { return op.Kind == netio.OpSend && op.Fd == writer })
+		read := slices.IndexFunc(ops, func(op netio.Op) bool { return op.Kind == netio.OpRead })
+		if ack >= 0 && read >= 0 {
+			if both++; read < ack {
+				t.Error("the read goes first")
+			}
+		}
+	}
+	r.held = true
+	r.write(writer, formatter.AppendRequest(nil, produceRequest("t", 0, records(1, "new")), 42))
+	r.write(reader, formatter.AppendRequest(nil, coldFetch(parts, 0, 50<<20, 2<<20), 42))
+	if r.release(); both == 0 {
+		t.Error("no turn had both")
 	}
 }

@@ -38,6 +38,7 @@ type rig struct {
 	held   bool // journal writes do not complete
 	unread bool // nor do reads
 	parked [][]netio.Op
+	watch  func([]netio.Op) // sees those of each turn
 
 	measure bool
 	mallocs uint64
@@ -152,7 +153,9 @@ func (r *rig) turn(i int) {
 	r.done[i] = r.done[i][:0]
 	c.Gather(in)
 	r.counted(func() { c.Step(in, out) })
-	c.Perform(out)
+	if c.Perform(out); r.watch != nil {
+		r.watch(out.Ops)
+	}
 	for j := range out.Ops {
 		r.do(i, &out.Ops[j])
 	}

@@ -18,6 +18,7 @@ type partitions struct {
 	shard      *segment.Shard
 	effects    segment.Effects // of the shard's turn
 	vecs       []netio.Vec     // of effects' gathered writes
+	lastOps    []netio.Op      // of effects, to go after the turn's sends
 	results    map[uint32]waiter
 	acks       ackQueue
 	produces   produceTable
@@ -90,8 +91,11 @@ func (c *Core) storage() {
 	c.stats.FileOps += uint64(len(c.effects.IO))
 	for i := range c.effects.IO {
 		op := shardOp(&c.effects.IO[i])
-		op.Vec = c.gathered(c.effects.IO[i].Vec)
-		c.ops = append(c.ops, op)
+		if op.Vec = c.gathered(c.effects.IO[i].Vec); c.effects.IO[i].Last {
+			c.lastOps = append(c.lastOps, op)
+		} else {
+			c.ops = append(c.ops, op)
+		}
 	}
 	for _, j := range c.effects.Jobs {
 		id := j.ID

@@ -50,7 +50,8 @@ func (rd *reader) sendReads(out *Effects) {
 			f.load = rd.budget.Sent(len(mem))
 			rd.stats.ColdReads++
 			id := rd.newOp(op{kind: opRead, fill: f})
-			out.IO = append(out.IO, IO{ID: id, Kind: IORead, Fd: g.fd.f.Fd(), Off: pos, Mem: mem})
+			out.IO = append(out.IO, IO{ID: id, Kind: IORead, Fd: g.fd.f.Fd(), Off: pos, Mem: mem,
+				Last: rd.budget.Roomy()})
 		}
 	}
 }

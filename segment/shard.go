@@ -294,7 +294,8 @@ func (s *Shard) writers() readcache.Writers {
 	if writing {
 		s.shared.wrote.Store(int64(s.now.Mono))
 	}
-	return readcache.Writers{Now: writing, Last: clock.Instant(s.shared.wrote.Load()), Bytes: s.shared.written.Load()}
+	return readcache.Writers{Now: writing, Last: clock.Instant(s.shared.wrote.Load()), Bytes: s.shared.written.Load(),
+		Segments: s.fl.flying > 0}
 }
 
 // openToRead is for readers: it has a job open a segment's file, unless there are no descriptors.

@@ -129,6 +129,7 @@ type IO struct {
 	ID    uint32
 	Kind  IOKind
 	Dsync bool // durable at completion (RWF_DSYNC)
+	Last  bool // is to begin after what the turn sends
 	Fd    int32
 	Off   int64
 	Mem   []byte

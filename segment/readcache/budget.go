@@ -19,14 +19,16 @@ import (
 //
 // Within the rate it matters when. Best is right after a journal write of this core has ended:
 // who waited for it has yet to send the next request. So reads are few enough for those moments,
-// and much credit may gather before one goes at any other.
+// and much credit may gather before one goes at any other. Readers that the rate holds back anyway
+// lose nothing by being particular: what they have read is checked and sent at those moments, too,
+// and they pass over commits that segment writes have made long (0091).
 type Budget struct {
 	Rate *Rate
 
 	Reads int // that may be in flight, or smallReads times as many small ones
 	Slice int // bytes of one
 	Work  int // bytes that this turn may yet check
-	// Held: readers wait until no journal write is on its way; Soon: only until the next turn,
+	// Held: readers wait for the end of a journal write; Soon: only until the next turn,
 	// so that first is told what has become durable.
 	Held, Soon bool
 
@@ -41,6 +43,9 @@ type Budget struct {
 	writing bool          // this core's journal write is on its way
 	ended   clock.Instant // when the last one had
 	next    clock.Instant // a read may go then
+	rest    clock.Instant // between the last one and that before it
+	laden   bool          // a segment write went beside it
+	resting bool          // readers have done what they had since
 	worked  clock.Instant // when readers last went on
 }
 
@@ -56,6 +61,8 @@ type Writers struct {
 	Now   bool          // this core's has a write on its way, or about to go
 	Last  clock.Instant // when some core's last had, 0: never
 	Bytes uint64        // that were written, by all cores
+
+	Segments bool // this core has a segment write on its way
 }
 
 // DefaultRate is what all cores' readers get together beside writers, in bytes a second.
@@ -74,6 +81,8 @@ const (
 	// Reads go at any moment once the credit of lateAfter has gathered, and lateLeast bytes. That outlasts many
 	// spells in which commits follow each other without a gap, and reads would be in their way (0058).
 	lateAfter, lateLeast = 45 * time.Millisecond, 16 * besideSlice
+	// room is about what a read takes of a quick disk.
+	room = clock.Instant(150_000)
 	// patience: so long readers are held.
 	patience = clock.Instant(1_000_000)
 	// writersFor is how long somebody counts as writing.
@@ -83,9 +92,13 @@ const (
 // Turn begins a turn of the core.
 func (b *Budget) Turn(now clock.Instant, w Writers) {
 	ended := b.writing && !w.Now
-	if b.writing = w.Now; ended {
-		b.ended = now
+	switch {
+	case ended:
+		b.ended, b.resting = now, false
+	case w.Now && !b.writing:
+		b.rest, b.laden = now-b.ended, false
 	}
+	b.writing, b.laden = w.Now, b.laden || w.Now && w.Segments
 	passed := min(now-b.counted, writersFor)
 	b.spent = max(b.spent-int64(passed)*b.part()/int64(time.Second)-besideShare*int64(w.Bytes-b.matched), 0)
 	b.counted, b.matched, b.until = now, w.Bytes, w.Last+writersFor
@@ -99,12 +112,32 @@ func (b *Budget) Turn(now clock.Instant, w Writers) {
 	b.Slice, b.Work = min(times*besideSlice, aloneSlice), min(times*besideWork, aloneWork)
 	b.Reads = min(times*besideSlice/b.Slice, aloneReads)
 	b.Held = (w.Now || ended) && b.spent > 0 && now < b.worked+patience
-	b.Soon = ended
-	b.next = b.due(0)
-	if soon := b.due(b.full()); !w.Now && soon < b.ended+gap {
+	if b.Soon = ended; b.resting {
+		b.Idle()
+	}
+	lack := b.full()
+	if b.next = b.due(0); b.laden {
+		lack /= 2
+	}
+	if soon := b.due(lack); !w.Now && soon < b.ended+gap {
 		b.next = soon
 	}
 }
+
+// Idle says that readers have done what they could. What comes next for them waits for the end of the next commit, if
+// that is near and they have used up more than half of their credit: begun now, it would be in that commit's way.
+func (b *Budget) Idle() {
+	near := b.Roomy() && max(b.rest, b.counted-b.ended) < patience
+	rests := near && !b.writing && !b.Soon && b.spent > b.full()/2
+	if rests && !b.resting {
+		b.Worked() // or their patience might end just as that commit begins
+	}
+	b.resting, b.Held = rests, b.Held || rests
+}
+
+// Roomy says that writers leave time for a read between commits, also if it begins after their acknowledgements. Where
+// they do not, the sooner it begins, the shorter the next commit waits for it.
+func (b *Budget) Roomy() bool { return b.beside && b.rest >= room }
 
 // share has the core take part in the rate for as long as it lacks credit.
 func (b *Budget) share() {

@@ -94,6 +94,60 @@ func TestReadersKeepOutOfSpells(t *testing.T) {
 	}
 }
 
+// What comes for readers between two commits waits for the end of the second, unless that is far, would leave them
+// no time, or they lack little.
+func TestReadersRestBetweenCommits(t *testing.T) {
+	const took, step = ms / 5, ms / 100
+	for name, c := range map[string]struct {
+		every, until clock.Instant // commits
+		lack         float64       // of the credit
+		waits        clock.Instant
+	}{
+		"the next is near":      {ms / 2, clock.Never, 1, ms/2 - ms/10 + step},
+		"it does not come":      {ms / 2, 6*ms + took, 1, patience - ms/10},
+		"commits are rare":      {2 * ms, clock.Never, 1, 0},
+		"they leave no room":    {ms / 3, clock.Never, 1, 0},
+		"readers are in credit": {ms / 2, clock.Never, 0.4, 0},
+	} {
+		b, comes, last := budgetOf(DefaultRate), 6*ms+took+ms/10, clock.Instant(0)
+		for now := ms; ; now += step {
+			writes := now%c.every < took && now < c.until
+			if b.spent = int64(c.lack * float64(b.full())); writes {
+				last = now
+			}
+			if b.Turn(now, Writers{Now: writes, Last: last}); now >= comes && !b.Held {
+				if now-comes != c.waits {
+					t.Errorf("%s: it waits for %d µs", name, (now-comes)/1000)
+				}
+				break
+			}
+			b.Idle()
+		}
+	}
+}
+
+// No read follows a commit that has had a segment write beside it, as long as there are others.
+func TestReadersPassOverLadenCommits(t *testing.T) {
+	for laden, most := range map[clock.Instant]float64{5 * ms: 0, 100 * ms: 1} { // of each 100 ms
+		b, reads, after := budgetOf(DefaultRate), 0, 0
+		for now := ms; now < 2001*ms; now += ms / 100 {
+			writes, flushes := now%(ms/2) < ms/4, now%(100*ms) < laden
+			if b.Turn(now, Writers{Now: writes, Last: now, Segments: flushes && now%(ms/2) < ms/8}); !b.MayRead(now) {
+				continue
+			}
+			if b.Sent(b.Slice); writes {
+				t.Fatalf("a read at %d µs", now/1000)
+			}
+			if reads++; flushes && now > 5*ms {
+				after++
+			}
+		}
+		if reads*besideSlice < 2*DefaultRate*98/100 || float64(after) > most*float64(reads) {
+			t.Errorf("laden for %d ms: %d reads, %d after such a commit", laden/ms, reads, after)
+		}
+	}
+}
+
 // Whatever rate is set is what readers get of a disk that takes 0.1 ms for a read and 0.2 ms for each MiB.
 func TestRates(t *testing.T) {
 	for _, rate := range []int64{10e6, DefaultRate, 1e9, 3e9} {
