@@ -182,9 +182,7 @@ func (rd *reader) turn(now clock.Instant, w readcache.Writers, out *Effects) {
 	rd.now = now
 	rd.cache.Turn(now)
 	rd.budget.Turn(now, w)
-	if rd.runReads(); !rd.more {
-		rd.budget.Idle()
-	}
+	rd.runReads()
 	rd.tables.trim(now)
 	if rd.fills.Len() > 0 && rd.budget.MayRead(now) {
 		rd.sendReads(out)

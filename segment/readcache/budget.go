@@ -20,15 +20,14 @@ import (
 // Within the rate it matters when. Best is right after a journal write of this core has ended:
 // who waited for it has yet to send the next request. So reads are few enough for those moments,
 // and much credit may gather before one goes at any other. Readers that the rate holds back anyway
-// lose nothing by being particular: what they have read is checked and sent at those moments, too,
-// and they pass over commits that segment writes have made long (0091).
+// lose nothing by being particular: they pass over commits that segment writes have made long (0091).
 type Budget struct {
 	Rate *Rate
 
 	Reads int // that may be in flight, or smallReads times as many small ones
 	Slice int // bytes of one
 	Work  int // bytes that this turn may yet check
-	// Held: readers wait for the end of a journal write; Soon: only until the next turn,
+	// Held: readers wait until no journal write is on its way; Soon: only until the next turn,
 	// so that first is told what has become durable.
 	Held, Soon bool
 
@@ -45,7 +44,6 @@ type Budget struct {
 	next    clock.Instant // a read may go then
 	rest    clock.Instant // between the last one and that before it
 	laden   bool          // a segment write went beside it
-	resting bool          // readers have done what they had since
 	worked  clock.Instant // when readers last went on
 }
 
@@ -94,7 +92,7 @@ func (b *Budget) Turn(now clock.Instant, w Writers) {
 	ended := b.writing && !w.Now
 	switch {
 	case ended:
-		b.ended, b.resting = now, false
+		b.ended = now
 	case w.Now && !b.writing:
 		b.rest, b.laden = now-b.ended, false
 	}
@@ -112,9 +110,7 @@ func (b *Budget) Turn(now clock.Instant, w Writers) {
 	b.Slice, b.Work = min(times*besideSlice, aloneSlice), min(times*besideWork, aloneWork)
 	b.Reads = min(times*besideSlice/b.Slice, aloneReads)
 	b.Held = (w.Now || ended) && b.spent > 0 && now < b.worked+patience
-	if b.Soon = ended; b.resting {
-		b.Idle()
-	}
+	b.Soon = ended
 	lack := b.full()
 	if b.next = b.due(0); b.laden {
 		lack /= 2
@@ -122,17 +118,6 @@ func (b *Budget) Turn(now clock.Instant, w Writers) {
 	if soon := b.due(lack); !w.Now && soon < b.ended+gap {
 		b.next = soon
 	}
-}
-
-// Idle says that readers have done what they could. What comes next for them waits for the end of the next commit, if
-// that is near and they have used up more than half of their credit: begun now, it would be in that commit's way.
-func (b *Budget) Idle() {
-	near := b.Roomy() && max(b.rest, b.counted-b.ended) < patience
-	rests := near && !b.writing && !b.Soon && b.spent > b.full()/2
-	if rests && !b.resting {
-		b.Worked() // or their patience might end just as that commit begins
-	}
-	b.resting, b.Held = rests, b.Held || rests
 }
 
 // Roomy says that writers leave time for a read between commits, also if it begins after their acknowledgements. Where

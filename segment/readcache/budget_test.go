@@ -94,38 +94,6 @@ func TestReadersKeepOutOfSpells(t *testing.T) {
 	}
 }
 
-// What comes for readers between two commits waits for the end of the second, unless that is far, would leave them
-// no time, or they lack little.
-func TestReadersRestBetweenCommits(t *testing.T) {
-	const took, step = ms / 5, ms / 100
-	for name, c := range map[string]struct {
-		every, until clock.Instant // commits
-		lack         float64       // of the credit
-		waits        clock.Instant
-	}{
-		"the next is near":      {ms / 2, clock.Never, 1, ms/2 - ms/10 + step},
-		"it does not come":      {ms / 2, 6*ms + took, 1, patience - ms/10},
-		"commits are rare":      {2 * ms, clock.Never, 1, 0},
-		"they leave no room":    {ms / 3, clock.Never, 1, 0},
-		"readers are in credit": {ms / 2, clock.Never, 0.4, 0},
-	} {
-		b, comes, last := budgetOf(DefaultRate), 6*ms+took+ms/10, clock.Instant(0)
-		for now := ms; ; now += step {
-			writes := now%c.every < took && now < c.until
-			if b.spent = int64(c.lack * float64(b.full())); writes {
-				last = now
-			}
-			if b.Turn(now, Writers{Now: writes, Last: last}); now >= comes && !b.Held {
-				if now-comes != c.waits {
-					t.Errorf("%s: it waits for %d µs", name, (now-comes)/1000)
-				}
-				break
-			}
-			b.Idle()
-		}
-	}
-}
-
 // No read follows a commit that has had a segment write beside it, as long as there are others.
 func TestReadersPassOverLadenCommits(t *testing.T) {
 	for laden, most := range map[clock.Instant]float64{5 * ms: 0, 100 * ms: 1} { // of each 100 ms
