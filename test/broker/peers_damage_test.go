@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -10,6 +11,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/bench/brokers"
+	"millrace/bench/process"
 )
 
 func (c trio) firstSegment(node, partition int) string {
@@ -116,4 +121,50 @@ func TestNoHealthWithoutAQuorum(t *testing.T) {
 	}
 	c.Nodes = c.Nodes[:1]
 	c.refuses("cluster health", "controller -1")
+}
+
+// The damage is found by one core, and the other replica offers its copy to another.
+func TestDamagedReplicaMovesBeforeItIsMended(t *testing.T) {
+	c := planTrio(t)
+	c.Settings["broker.session.timeout.ms"] = "300000"
+	c.Settings["replica.lag.time.max.ms"] = "300000"
+	damaged := c.Nodes[0]
+	damaged.Args = []string{"--cores", "2"}
+	c.start().written("-r 2")
+	part := c.ledBy(damaged)
+	m, err := damaged.Metadata()
+	must(t, err)
+	other := c.Nodes[m.Topics[0].Partitions[part].Replicas[1]-1]
+	must(t, c.Stop())
+	name := c.firstSegment(0, int(part))
+	want, err := os.ReadFile(name)
+	must(t, err)
+	bad := bytes.Clone(want)
+	bad[len(bad)/2] ^= 1
+	must(t, os.WriteFile(name, bad, 0))
+	c.start()
+	leads := func(n *brokers.Node) bool {
+		m, err := damaged.Metadata()
+		return err == nil && m.Topics[0].Partitions[part].Leader == n.ID
+	}
+	await(t, "the preferred leader", func() bool { return damaged.Prefer() == nil && leads(damaged) })
+
+	other.Signal(syscall.SIGSTOP)
+	await(t, "its giving way", func() bool {
+		req := waitingFetch("plain", part)
+		req.MaxWaitMillis = 0
+		_, err := brokers.Ask[*kmsg.FetchResponse](damaged, req)
+		return err == nil && leads(other)
+	})
+	mv := mover{t: t, p: &Process{Broker: &process.Broker{Admin: damaged.Admin}}}
+	for _, core := range []int{0, 1, 0} { // wherever it was
+		await(t, "the move", func() bool { return mv.moveTo("plain", int(part), core) })
+	}
+	other.Signal(syscall.SIGCONT)
+
+	await(t, "its return", func() bool { return c.inSync() == 8 })
+	must(t, c.Stop())
+	if got, err := os.ReadFile(name); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("it is in sync with its damaged copy: %v", err)
+	}
 }
