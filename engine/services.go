@@ -124,42 +124,53 @@ func (l local) onceCommitted(r segment.Result, epoch int32, asked clock.Instant,
 }
 
 // DeleteBefore is part of admin.Partition.
-func (l local) DeleteBefore(offset int64, then func(code protocol.Code)) {
+func (l local) DeleteBefore(offset int64, timeoutMs int32, then func(low int64, code protocol.Code)) {
 	c := l.c
 	if c.draining || !l.p.Leads() {
-		then(protocol.NotLeaderOrFollower)
+		then(-1, protocol.NotLeaderOrFollower)
 		return
 	}
 	last := c.shard.Staged() // what moved the start before may be on its way
 	if offset > l.p.Log.Marks().Start {
 		if !c.shard.AdmitStart(l.p.Log, offset) {
-			then(protocol.KafkaStorageError)
+			then(-1, protocol.KafkaStorageError)
 			return
 		}
 		last = c.shard.SetStart(l.p.Log, offset)
 		c.reads.wake(c, l.p)
 	}
-	began, until := c.now.Mono, c.now.Mono.Add(c.cfg.Cluster.Session*stallSessions)
-	var everywhere func(c *Core)
-	everywhere = func(c *Core) {
-		switch {
-		case !l.p.Shared() || l.p.Leads() && l.p.LowWatermark() >= offset:
-			then(protocol.None)
-		case l.p.gone || !l.p.Leads():
-			then(protocol.NotLeaderOrFollower)
-		case c.now.Mono >= until:
-			then(protocol.RequestTimedOut)
-		default:
-			c.replicas.Appended(&l.p.Replica)
-			// Ever more seldom: a request may have thousands of partitions that wait for a broker that is gone.
-			c.timers.after(min(c.now.Mono+max(starvedPause, (c.now.Mono-began)/4), until), everywhere)
-		}
-	}
+	start := max(offset, l.p.Log.Marks().Start)
+	patience := min(time.Duration(max(timeoutMs, commitLeast))*time.Millisecond, c.cfg.Cluster.Session*stallSessions)
+	durable := func(c *Core) { l.onceDeleted(offset, start, c.now.Mono, c.now.Mono.Add(patience), then) }
 	if last <= c.shard.Durable() {
-		everywhere(c)
+		durable(c)
 		return
 	}
-	c.await(last, everywhere)
+	c.await(last, durable)
+}
+
+// onceDeleted waits until no follower has records before offset. The leader's own start is durable.
+func (l local) onceDeleted(offset, start int64, began, until clock.Instant, then func(int64, protocol.Code)) {
+	c := l.c
+	if !l.p.Shared() {
+		then(start, protocol.None)
+		return
+	}
+	if l.p.gone || !l.p.Leads() {
+		then(-1, protocol.NotLeaderOrFollower)
+		return
+	}
+	switch low := min(start, l.p.LowWatermark()); {
+	case low >= offset:
+		then(low, protocol.None)
+	case c.now.Mono >= until:
+		then(low, protocol.RequestTimedOut)
+	default:
+		c.replicas.Appended(&l.p.Replica)
+		// Ever more seldom: a request may have thousands of partitions that wait for a broker that is gone.
+		again := min(c.now.Mono+max(starvedPause, (c.now.Mono-began)/4), until)
+		c.timers.after(again, func(*Core) { l.onceDeleted(offset, start, began, until, then) })
+	}
 }
 
 // Relocate is part of admin.Partition.

@@ -83,7 +83,7 @@ func (c *Core) tidyShares() {
 			c.shares.rules.Rewrite(c.now, i, out, func(code protocol.Code) {
 				c.timers.after(c.now.Mono, func(c *Core) { // not amid the machine: it wakes readers, who may ask that
 					if code == protocol.None && !p.gone && !p.frozen && p.Leads() {
-						local{c, p}.DeleteBefore(from, func(protocol.Code) {})
+						local{c, p}.DeleteBefore(from, 0, func(int64, protocol.Code) {})
 					}
 				})
 			})

@@ -27,7 +27,7 @@ func (k *Cluster) DeleteRecords(rq *request.Request, req *kmsg.DeleteRecordsRequ
 				rp.ErrorCode = int16(protocol.InvalidTopicException)
 			default:
 				all = append(all, on(top, p.Partition, &rp.ErrorCode, func(part Partition, ok func()) {
-					deleteBelow(part, p.Offset, rp, ok)
+					deleteBelow(part, p.Offset, req.TimeoutMillis, rp, ok)
 				}))
 			}
 		}
@@ -35,7 +35,8 @@ func (k *Cluster) DeleteRecords(rq *request.Request, req *kmsg.DeleteRecordsRequ
 	k.core.OnPartitions(all, func() { rq.Answer(resp) })
 }
 
-func deleteBelow(part Partition, offset int64, rp *kmsg.DeleteRecordsResponseTopicPartition, ok func()) {
+func deleteBelow(part Partition, offset int64, timeoutMs int32,
+	rp *kmsg.DeleteRecordsResponseTopicPartition, ok func()) {
 	m, cfg, code := part.Log().Marks(), part.Log().Config(), part.Fault()
 	if offset == -1 {
 		offset = m.High
@@ -47,10 +48,8 @@ func deleteBelow(part Partition, offset int64, rp *kmsg.DeleteRecordsResponseTop
 	case offset < 0 || offset > m.High:
 		code = protocol.OffsetOutOfRange
 	default:
-		part.DeleteBefore(offset, func(code protocol.Code) {
-			if rp.ErrorCode = int16(code); code == protocol.None {
-				rp.LowWatermark = max(offset, m.Start)
-			}
+		part.DeleteBefore(offset, timeoutMs, func(low int64, code protocol.Code) {
+			rp.LowWatermark, rp.ErrorCode = low, int16(code)
 			ok()
 		})
 		return

@@ -19,8 +19,10 @@ type Partition interface {
 	// Find searches for the first record from a time on, or for the one with the greatest: MaxTime. That one is given
 	// some time to be committed.
 	Find(time int64, then func(r segment.Result))
-	// DeleteBefore deletes the records before an offset; then runs when they cannot come back.
-	DeleteBefore(offset int64, then func(code protocol.Code))
+	// DeleteBefore deletes the records before an offset; then runs when they cannot come back, or with
+	// RequestTimedOut when a follower has not deleted them in time. low is the least start of the replicas that may
+	// come to lead, and -1 with any other error.
+	DeleteBefore(offset int64, timeoutMs int32, then func(low int64, code protocol.Code))
 	// Relocate and Future are those of segment.Shard.
 	Relocate(root string) protocol.Code
 	Future() (root string, bytes, lag int64)
