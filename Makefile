@@ -5,7 +5,7 @@ export CGO_ENABLED := 0
 
 # The standard library is part of the program, and so are its vulnerabilities. An older go command fetches this
 # release like a module (docs/decisions/0060-toolchain.md).
-GO_LEAST := go1.27.3
+GO_LEAST := go1.27.5
 ifneq ($(GO_LEAST),$(firstword $(shell { echo $(GO_LEAST); go env GOVERSION; } | sort -V)))
 ifeq ($(GO_LEAST),$(shell GOTOOLCHAIN=$(GO_LEAST) go env GOVERSION))
 export GOTOOLCHAIN := $(GO_LEAST)
@@ -15,9 +15,9 @@ endif
 endif
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
-GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.8.0
+GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0
 VULNDB := golang.org/x/vulndb
-NFPM ?= go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+NFPM ?= go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 # make dist, make packages: for which processors.
 ARCHS ?= amd64 arm64
 

@@ -36,7 +36,7 @@ const (
 	klaus = "github.com/klauspost/compress"
 	lz4   = "github.com/pierrec/lz4"
 	hdr   = "github.com/HdrHistogram/hdrhistogram-go"
-	yaml  = "go.yaml.in/yaml/v3"
+	yaml  = "go.yaml.in/yaml/v4"
 	proc  = "github.com/prometheus/procfs"
 )
 

@@ -9,7 +9,7 @@ import (
 	"runtime"
 	"testing"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // service is what matters here of one in a Compose file.
