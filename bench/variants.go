@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -116,9 +117,7 @@ func (b *brokers) variants() (all []*record.Variant) {
 
 func (b *brokers) kafka(name, of, note string, extra map[string]string) *record.Variant {
 	settings := map[string]string{deleteDelay: "1000"}
-	for k, v := range extra {
-		settings[k] = v
-	}
+	maps.Copy(settings, extra)
 	return &record.Variant{Of: of, Note: note, Durable: of == flush,
 		Node: procctl.Kafka(b.jars, filepath.Join(b.plan.Work, name), name, settings)}
 }

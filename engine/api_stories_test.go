@@ -105,7 +105,7 @@ func TestTopicsFromBirthToDeath(t *testing.T) {
 		del := kmsg.NewPtrDeleteTopicsRequest()
 		del.Version = 6
 		dt := kmsg.NewDeleteTopicsRequestTopic()
-		dt.Topic = kmsg.StringPtr("b")
+		dt.Topic = new("b")
 		del.Topics = append(del.Topics, dt)
 		if resp := r.ask(fds[0], del).(*kmsg.DeleteTopicsResponse); resp.Topics[0].ErrorCode != 0 {
 			t.Fatalf("%+v", resp.Topics[0])
@@ -132,7 +132,7 @@ func (r *rig) partitionsOf(fd int32, name string) int {
 func TestMetadataCreatesInPortions(t *testing.T) {
 	r := newRigWith(t, 1, func(cfg *Config) { cfg.NumPartitions = raftmeta.MaxPartitionsPerRequest })
 	req := &kmsg.MetadataRequest{Version: 12, AllowAutoTopicCreation: true,
-		Topics: []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("a")}, {Topic: kmsg.StringPtr("b")}}}
+		Topics: []kmsg.MetadataRequestTopic{{Topic: new("a")}, {Topic: new("b")}}}
 	got := r.ask(r.connect(0), req).(*kmsg.MetadataResponse).Topics
 	if got[0].ErrorCode != 0 || protocol.Code(got[1].ErrorCode) != protocol.LeaderNotAvailable {
 		t.Error(got[0].ErrorCode, got[1].ErrorCode)
@@ -149,7 +149,7 @@ func TestMetadataCreatesTopics(t *testing.T) {
 		req := kmsg.NewPtrMetadataRequest()
 		req.Version, req.AllowAutoTopicCreation = c.version, c.may
 		mt := kmsg.NewMetadataRequestTopic()
-		mt.Topic = kmsg.StringPtr(fmt.Sprintf("new%d%v", c.version, c.may))
+		mt.Topic = new(fmt.Sprintf("new%d%v", c.version, c.may))
 		req.Topics = append(req.Topics, mt)
 		resp := r.ask(fd, req).(*kmsg.MetadataResponse)
 		if rt := resp.Topics[0]; protocol.Code(rt.ErrorCode) != c.want || c.want == protocol.None && len(rt.Partitions) != 1 {
@@ -310,7 +310,7 @@ func TestProducerIDsAreUnique(t *testing.T) {
 			seen[resp.ProducerID] = true
 		}
 		req := kmsg.NewPtrInitProducerIDRequest()
-		req.Version, req.TransactionalID = 5, kmsg.StringPtr("tx")
+		req.Version, req.TransactionalID = 5, new("tx")
 		req.ProducerID, req.ProducerEpoch = -1, -1
 		code := protocol.Code(r.ask(fd, req).(*kmsg.InitProducerIDResponse).ErrorCode)
 		if code == protocol.None || code.Retriable() {

@@ -138,7 +138,7 @@ func (s *groupStory) strangers() []codeRow {
 		}), protocol.GroupIdNotFound},
 		{"commit of generation -5", s.commit(func(r *kmsg.OffsetCommitRequest) { r.Group, r.Generation = "s", -5 }), 0},
 		{"commit by an instance without a member", s.commit(func(r *kmsg.OffsetCommitRequest) {
-			r.Group, r.Generation, r.InstanceID = "s", -1, kmsg.StringPtr("i")
+			r.Group, r.Generation, r.InstanceID = "s", -1, new("i")
 		}), 0},
 		{"commit of offset -1 and below", s.commit(func(r *kmsg.OffsetCommitRequest) {
 			r.Group, r.Generation, r.Topics[0].Partitions[0].Offset = "s", -1, -100
@@ -175,7 +175,7 @@ func (s *groupStory) strangers() []codeRow {
 
 // members are requests to a stable group of one member with an instance.
 func (s *groupStory) members() []codeRow {
-	one, two := kmsg.StringPtr("one"), kmsg.StringPtr("two")
+	one, two := new("one"), new("two")
 	return []codeRow{
 		{"beat", s.beat("g", s.id, s.generation), 0},
 		{"beat of an old generation", s.beat("g", s.id, s.generation-1), protocol.IllegalGeneration},
@@ -221,7 +221,7 @@ func TestGroupCodesAreKafkas(t *testing.T) {
 		}
 	}
 	run(s.strangers())
-	join := s.join(func(r *kmsg.JoinGroupRequest) { r.InstanceID = kmsg.StringPtr("one") })
+	join := s.join(func(r *kmsg.JoinGroupRequest) { r.InstanceID = new("one") })
 	r.write(fd, formatter.AppendRequest(nil, join, 1))
 	r.now.Mono += 4 * clock.Instant(1_000_000_000) // group.initial.rebalance.delay.ms
 	r.run()

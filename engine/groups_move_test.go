@@ -32,7 +32,7 @@ func TestMoveOfGroups(t *testing.T) {
 	fd, second := r.connect(0), r.connect(1)
 	r.ask(fd, commitRequest("first", 1, 0)) // makes __consumer_offsets
 	s := new(groupStory)
-	join := s.join(func(r *kmsg.JoinGroupRequest) { r.InstanceID = kmsg.StringPtr("one") })
+	join := s.join(func(r *kmsg.JoinGroupRequest) { r.InstanceID = new("one") })
 	r.write(fd, formatter.AppendRequest(nil, join, 1))
 	r.now.Mono += 4 * clock.Instant(1_000_000_000) // group.initial.rebalance.delay.ms
 	r.run()

@@ -156,7 +156,7 @@ func (b *Broker) readIdentity(name string) (map[string]string, error) {
 		return nil, fmt.Errorf("engine: %w", err)
 	}
 	m := make(map[string]string)
-	for _, line := range strings.Split(string(text), "\n") {
+	for line := range strings.SplitSeq(string(text), "\n") {
 		if k, v, ok := strings.Cut(strings.TrimSpace(line), "="); ok && !strings.HasPrefix(k, "#") {
 			m[k] = v
 		}

@@ -28,7 +28,7 @@ func TestProduceThenFetch(t *testing.T) {
 		r := newRig(t, cores, shape[1])
 		r.create("t", 5)
 		fd := r.connect(cores - 1)
-		for part := int32(0); part < 5; part++ {
+		for part := range int32(5) {
 			for i := range 3 {
 				resp := r.ask(fd, produceRequest("t", part, records(4, "v"))).(*kmsg.ProduceResponse)
 				p := resp.Topics[0].Partitions[0]
@@ -81,7 +81,7 @@ func TestLongPoll(t *testing.T) {
 		r := newRig(t, cores)
 		r.create("t", 2)
 		a, b := r.connect(0), r.connect(cores-1)
-		for part := int32(0); part < 2; part++ {
+		for part := range int32(2) {
 			f := fetchRequest("t", part, 0, 500)
 			r.write(b, formatter.AppendRequest(nil, f, 42))
 			if len(r.ends[b].got) > 0 {

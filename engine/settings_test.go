@@ -256,8 +256,8 @@ func engineSource(t *testing.T) string {
 // What is resolved for a topic is used by somebody.
 func TestEveryTopicValueIsUsed(t *testing.T) {
 	source, typ := engineSource(t), reflect.TypeFor[configdef.TopicConfig]()
-	for i := range typ.NumField() {
-		f := typ.Field(i)
+	for f := range typ.Fields() {
+		f := f
 		if f.IsExported() && !regexp.MustCompile(`\.`+f.Name+`\b`).MatchString(source) {
 			t.Errorf("nobody reads %s", f.Name)
 		}

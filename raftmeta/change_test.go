@@ -26,7 +26,7 @@ func newStory(t *testing.T) *story { return newStoryAt(t, EmptyRules) }
 func newStoryAt(t *testing.T, level int16) *story {
 	s := &story{t: t, m: Empty()}
 	s.do(SetFeatures{[]Feature{{Rules, level}}})
-	for _, step := range strings.Fields("start1 start2 start3 start4 up1 up2 up3 up4") {
+	for step := range strings.FieldsSeq("start1 start2 start3 start4 up1 up2 up3 up4") {
 		s.step(step)
 	}
 	s.do(CreateTopics{[]NewTopic{{theOne.Topic, "t", [][]protocol.NodeID{{1, 2, 3}}, []Config{{MinInSync, "2"}}}}})
@@ -107,7 +107,7 @@ func TestStories(t *testing.T) {
 		"to423 to":                        "1@1 [2 3 1] [1 2 3] [] [] 0 0",
 	} {
 		s, code := newStory(t), protocol.None
-		for _, step := range strings.Fields(steps) {
+		for step := range strings.FieldsSeq(steps) {
 			code = s.step(step)
 		}
 		p := s.m.Partition(theOne)
@@ -135,7 +135,7 @@ func TestEmptiedReplicasAreElectedLast(t *testing.T) {
 		"empty1 to23":                                 "2 []",
 	} {
 		s := newStory(t)
-		for _, step := range strings.Fields(steps) {
+		for step := range strings.FieldsSeq(steps) {
 			s.step(step)
 			s.m = restored(t, s.m)
 		}

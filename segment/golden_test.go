@@ -136,8 +136,7 @@ func (w *teller) do1(words []string, args map[string]int) {
 
 func (w *teller) tellOpen() {
 	err := w.openErr()
-	var bad *CorruptError
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*CorruptError](err); ok {
 		w.say("refused: %v", bad)
 		return
 	}

@@ -305,8 +305,7 @@ func writeNow(f vfs.File, io IO) (written int32) {
 
 // errorResult is an error as a completion has it.
 func errorResult(err error) int32 {
-	var no syscall.Errno
-	if errors.As(err, &no) {
+	if no, ok := errors.AsType[syscall.Errno](err); ok {
 		return -int32(no)
 	}
 	return -int32(syscall.EIO)

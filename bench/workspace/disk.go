@@ -59,7 +59,7 @@ func Reports() int64 {
 func countReports(interrupts string) (sum int64) {
 	for line := range strings.Lines(interrupts) {
 		if strings.HasSuffix(strings.TrimSpace(line), "-reporting_vq") {
-			for _, field := range strings.Fields(line) {
+			for field := range strings.FieldsSeq(line) {
 				n, _ := strconv.ParseInt(field, 10, 64) // only the processors' counts are bare numbers
 				sum += n
 			}

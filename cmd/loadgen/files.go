@@ -41,7 +41,7 @@ var ofFlag = regexp.MustCompile(`for "[^"]*--([a-z0-9-]+)" flag: `)
 func flagProblem(cmd *cobra.Command, err error) error {
 	if name, unknown := strings.CutPrefix(err.Error(), "unknown flag: --"); unknown {
 		var names []string
-		for _, word := range strings.Fields(cmd.Flags().FlagUsages()) {
+		for word := range strings.FieldsSeq(cmd.Flags().FlagUsages()) {
 			if option, is := strings.CutPrefix(word, "--"); is {
 				names = append(names, option)
 			}

@@ -23,8 +23,7 @@ func (v optionValue) Set(text string) error {
 
 // bare is why a value was refused: its flag and its text are said by who calls.
 func bare(err error, text string) error {
-	var p *workload.Problem
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*workload.Problem](err); ok {
 		return errors.New(strings.TrimPrefix(p.Why, strconv.Quote(text)+": "))
 	}
 	return err

@@ -74,8 +74,7 @@ func execute(ctx context.Context, args []string, stderr io.Writer) int {
 	if text != "" {
 		fmt.Fprintln(stderr, text)
 	}
-	var f *failure
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*failure](err); ok {
 		return f.code
 	}
 	fmt.Fprintf(stderr, "See '%s --help'.\n", cmd.CommandPath())

@@ -28,8 +28,7 @@ func command(t *testing.T, args ...string) (out, errs string, err error) {
 }
 
 func code(err error) int {
-	var f *failure
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*failure](err); ok {
 		return f.code
 	}
 	return exitUsage

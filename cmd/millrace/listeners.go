@@ -36,7 +36,7 @@ var listenerName = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 // parseEndpoints reads a list; every error names the entry.
 func parseEndpoints(list string) ([]endpoint, error) {
 	var out []endpoint
-	for _, entry := range strings.Split(list, ",") {
+	for entry := range strings.SplitSeq(list, ",") {
 		entry = strings.TrimSpace(entry)
 		if entry == "" {
 			continue
@@ -92,7 +92,7 @@ func (s settings) plan(insecure bool) (listenerPlan, error) {
 		return p, err
 	}
 	controllers := make(map[string]bool)
-	for _, name := range strings.Split(s.text(setCtlNames, ""), ",") {
+	for name := range strings.SplitSeq(s.text(setCtlNames, ""), ",") {
 		if name = strings.ToUpper(strings.TrimSpace(name)); name != "" {
 			controllers[name] = true
 		}
@@ -212,7 +212,7 @@ func (s settings) advertised(kept []endpoint, controllers map[string]bool) (map[
 // protocols reads listener.security.protocol.map.
 func (s settings) protocols() (map[string]string, error) {
 	out := make(map[string]string)
-	for _, entry := range strings.Split(s.text(setProtocols, ""), ",") {
+	for entry := range strings.SplitSeq(s.text(setProtocols, ""), ",") {
 		if strings.TrimSpace(entry) == "" {
 			continue
 		}

@@ -212,7 +212,7 @@ func (s settings) identity(c *engine.Config) error {
 		dirs = "log.dir"
 	}
 	var list []string
-	for _, dir := range strings.Split(s.text(dirs, "data"), ",") {
+	for dir := range strings.SplitSeq(s.text(dirs, "data"), ",") {
 		dir = strings.TrimSpace(dir)
 		switch {
 		case dir == "":

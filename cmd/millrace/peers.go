@@ -75,7 +75,7 @@ func anywhere(host string) bool { return host == "" || net.ParseIP(host).IsUnspe
 func (s settings) peerAddresses(p *peers, node int32) error {
 	var here []string
 	var unresolved error
-	for _, entry := range strings.Split(s.text(setPeers, ""), ",") {
+	for entry := range strings.SplitSeq(s.text(setPeers, ""), ",") {
 		id, address, named := strings.Cut(strings.TrimSpace(entry), "@")
 		if !named {
 			address = id

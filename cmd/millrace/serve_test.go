@@ -127,7 +127,7 @@ func serve(t *testing.T, dir string, args ...string) *broker {
 		_ = b.cmd.Wait()
 		t.Fatalf("not ready: %q\n%s", b.line, b.errs)
 	}
-	for _, at := range strings.Fields(m[1]) {
+	for at := range strings.FieldsSeq(m[1]) {
 		b.kafka = append(b.kafka, at[strings.LastIndex(at, "/")+1:])
 	}
 	b.admin = m[2]

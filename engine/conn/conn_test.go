@@ -24,7 +24,7 @@ func TestAnyOrder(t *testing.T) {
 		for i := range want {
 			w.connect(int32(i))
 		}
-		for n := int32(0); n < 150; n++ {
+		for n := range int32(150) {
 			i := rng.IntN(len(want))
 			k := w.socks[int32(i)]
 			size := rng.IntN(1 << rng.IntN(20))

@@ -163,7 +163,7 @@ func (s *stage) readClassic(b []byte) string {
 // assignment is t0+t1 as a classic consumer reads it.
 func assignment(list string) []byte {
 	v := kmsg.NewConsumerMemberAssignment()
-	for _, one := range strings.Split(list, "+") {
+	for one := range strings.SplitSeq(list, "+") {
 		t := kmsg.NewConsumerMemberAssignmentTopic()
 		t.Topic = one[:1]
 		t.Partitions = []int32{int32(one[1] - '0')}

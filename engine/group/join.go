@@ -236,7 +236,7 @@ func (g *group) joined(m *member, version int16, withMembers bool) *kmsg.JoinGro
 	resp.MemberID = m.id
 	resp.Generation = g.generation
 	if g.protocolType != "" {
-		resp.ProtocolType = kmsg.StringPtr(g.protocolType)
+		resp.ProtocolType = new(g.protocolType)
 	}
 	resp.Protocol = g.protocol
 	resp.LeaderID = g.leader
@@ -263,7 +263,7 @@ func (g *group) addAndRebalance(j *joining, id string) {
 	}
 	m.rebalance, m.session = timeouts(req)
 	if req.InstanceID != nil {
-		m.instance, m.unstored = kmsg.StringPtr(strings.Clone(*req.InstanceID)), true
+		m.instance, m.unstored = new(strings.Clone(*req.InstanceID)), true
 	}
 	m.timer.fire = func() { g.sessionTimeout(m) }
 	if g.state == PreparingRebalance && g.prev == Empty {

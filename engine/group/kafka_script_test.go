@@ -170,7 +170,7 @@ func (s *script) sync(name string, all int32) {
 	p := s.who(name)
 	r := kmsg.NewPtrSyncGroupRequest()
 	r.Group, r.MemberID, r.Generation, r.InstanceID = s.group, p.id, p.epoch, p.instance
-	r.ProtocolType, r.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
+	r.ProtocolType, r.Protocol = new("consumer"), new("range")
 	if all > 0 {
 		v := kmsg.NewConsumerMemberAssignment()
 		v.UserData = s.assigned

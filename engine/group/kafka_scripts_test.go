@@ -1,7 +1,5 @@
 package group
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // scripts are what TestAsKafka plays. When the last member has left, Apache Kafka 4.3.1 lets the next one
 // wait for its partitions (KAFKA-20442); here it has them at once, so that no script goes on from there.
 var scripts = map[string]func(s *script){
@@ -111,7 +109,7 @@ var scripts = map[string]func(s *script){
 		s.admin()
 	},
 	"subscriptions": func(s *script) {
-		s.hb("a", func(r *heartbeat) { r.ServerAssignor, r.RackID = kmsg.StringPtr("range"), kmsg.StringPtr("r1") })
+		s.hb("a", func(r *heartbeat) { r.ServerAssignor, r.RackID = new("range"), new("r1") })
 		s.describe()
 		s.hb("b")
 		s.hb("c", topics("t", "u", "none"))

@@ -139,7 +139,7 @@ func fencing(s *script) {
 	s.commitIn(a, "-", s.who("m").epoch, 0, 5)
 	s.commitIn(a, "-", -1, 0, 6)
 	s.commitIn(a, "nobody", s.who("m").epoch, 0, 7)
-	s.who("nobody").instance = kmsg.StringPtr("i")
+	s.who("nobody").instance = new("i")
 	s.commitIn(a, "nobody", s.who("m").epoch, 0, 8)
 	s.end(a, true)
 	s.see()

@@ -107,7 +107,7 @@ func TestChargeIsTrue(t *testing.T) {
 		"offsets":   func(s *stage, i int) { commit(s, "g", "t", i) },
 		"topics":    func(s *stage, i int) { commit(s, "g", fmt.Sprint("t", i), 0) },
 		"ids":       func(s *stage, _ int) { join(s, "g", nil) },
-		"members":   func(s *stage, i int) { join(s, "g", kmsg.StringPtr(fmt.Sprint("i", i))) },
+		"members":   func(s *stage, i int) { join(s, "g", new(fmt.Sprint("i", i))) },
 		"consumers": func(s *stage, i int) { beat(s, "g", fmt.Sprint("consumer-", i)) },
 		"rosters":   func(s *stage, i int) { beat(s, fmt.Sprint("g", i), "consumer") },
 		"families":  func(s *stage, i int) { join(s, fmt.Sprint("g", i), nil) },
@@ -168,7 +168,7 @@ func TestNoCreditForRepetition(t *testing.T) {
 	r.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t"}}
 	for n := range int32(50) {
 		r.Topics[0].Partitions = append(r.Topics[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{},
-			kmsg.OffsetCommitRequestTopicPartition{Partition: n + 1, Metadata: kmsg.StringPtr(strings.Repeat("m", 3000))})
+			kmsg.OffsetCommitRequestTopicPartition{Partition: n + 1, Metadata: new(strings.Repeat("m", 3000))})
 	}
 	s.c.Commit(s.now, s.ask("commit"), r, new(kmsg.OffsetCommitResponse), &s.out)
 	s.settle()

@@ -67,7 +67,7 @@ func failedFetch(req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse,
 		t.Topic = asked.Topic
 		for _, n := range asked.Partitions {
 			p := kmsg.NewOffsetFetchResponseTopicPartition()
-			p.Partition, p.Offset, p.Metadata = n, -1, kmsg.StringPtr("")
+			p.Partition, p.Offset, p.Metadata = n, -1, new("")
 			p.ErrorCode = code
 			t.Partitions = append(t.Partitions, p)
 		}
@@ -148,9 +148,9 @@ func unstable(n int32) kmsg.OffsetFetchResponseGroupTopicPartition {
 
 func fetched(n int32, s *slot) kmsg.OffsetFetchResponseGroupTopicPartition {
 	p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-	p.Partition, p.Offset, p.Metadata = n, -1, kmsg.StringPtr("")
+	p.Partition, p.Offset, p.Metadata = n, -1, new("")
 	if s != nil {
-		p.Offset, p.LeaderEpoch, p.Metadata = s.offset, s.epoch, kmsg.StringPtr(s.metadata)
+		p.Offset, p.LeaderEpoch, p.Metadata = s.offset, s.epoch, new(s.metadata)
 	}
 	return p
 }

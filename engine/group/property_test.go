@@ -77,7 +77,7 @@ func runWorld(t *testing.T, seed uint64) int {
 	for i := range 5 {
 		p := &person{name: fmt.Sprintf("m%d", i), version: []int16{2, 5, 9}[w.r.IntN(3)]}
 		if i < 2 && p.version >= 5 {
-			p.instance = kmsg.StringPtr(fmt.Sprintf("i%d", i))
+			p.instance = new(fmt.Sprintf("i%d", i))
 		}
 		w.people = append(w.people, p)
 	}

@@ -83,7 +83,7 @@ func (g *group) record(given map[string][]byte) Record {
 		CurrentStateTimestamp: g.since,
 	}
 	if g.leader != "" && (given != nil || g.state == Stable) { // I10
-		v.Leader = kmsg.StringPtr(g.leader)
+		v.Leader = new(g.leader)
 	}
 	for m := g.first; m != nil; m = m.next {
 		r := kmsg.NewGroupMetadataValueMember()

@@ -199,7 +199,7 @@ func (s *stage) join(who string, a args) {
 	r.SessionTimeoutMillis = int32(a.number("session", 10_000))
 	r.RebalanceTimeoutMillis = int32(a.number("rebalance", 60_000))
 	r.ProtocolType = a.or("type", "consumer")
-	for _, name := range strings.Split(a.or("protocols", "range"), ",") {
+	for name := range strings.SplitSeq(a.or("protocols", "range"), ",") {
 		p := kmsg.NewJoinGroupRequestProtocol()
 		p.Name, p.Metadata = name, subscribe(a.or("topics", "t"))
 		if owns := a.number("owns", -1); owns >= 0 {
@@ -229,7 +229,7 @@ func (s *stage) sync(who string, a args) {
 		r.ProtocolType, r.Protocol = &kind, &name
 	}
 	if given := a["assign"]; given != "" {
-		for _, one := range strings.Split(given, ",") {
+		for one := range strings.SplitSeq(given, ",") {
 			whom, what, _ := strings.Cut(one, ":")
 			g := kmsg.NewSyncGroupRequestGroupAssignment()
 			g.MemberID, g.MemberAssignment = s.ids[whom], []byte(what)
@@ -246,7 +246,7 @@ func (s *stage) leave(who string, a args) {
 	r := kmsg.NewPtrLeaveGroupRequest()
 	r.Version = int16(a.number("v", 5))
 	r.Group, r.MemberID = a.or("group", "g"), s.id(a, who)
-	for _, one := range strings.Split(a.or("who", who), ",") {
+	for one := range strings.SplitSeq(a.or("who", who), ",") {
 		m := kmsg.NewLeaveGroupRequestMember()
 		m.MemberID = s.id(a, one)
 		m.InstanceID = instance(a)
@@ -269,7 +269,7 @@ func (s *stage) commit(who string, a args) {
 	}
 	r.Generation = int32(a.number("generation", int(r.Generation)))
 	r.RetentionTimeMillis = int64(a.number("retention", -1))
-	for _, one := range strings.Split(a["at"], ",") {
+	for one := range strings.SplitSeq(a["at"], ",") {
 		var n int32
 		var offset int64
 		topic, rest, _ := strings.Cut(one, "-")
@@ -279,7 +279,7 @@ func (s *stage) commit(who string, a args) {
 		p := kmsg.NewOffsetCommitRequestTopicPartition()
 		p.Partition, p.Offset = n, offset
 		if size := a.number("metadata", -1); size >= 0 {
-			p.Metadata = kmsg.StringPtr(strings.Repeat("é", size))
+			p.Metadata = new(strings.Repeat("é", size))
 		}
 		t.Partitions = append(t.Partitions, p)
 		r.Topics = append(r.Topics, t)
@@ -321,7 +321,7 @@ func (s *stage) look(what, who string, a args) {
 	case "forget": // OffsetDelete of the named partitions
 		r := kmsg.NewPtrOffsetDeleteRequest()
 		r.Group = a.or("group", "g")
-		for _, one := range strings.Split(a["at"], ",") {
+		for one := range strings.SplitSeq(a["at"], ",") {
 			topic, n, _ := strings.Cut(one, "-")
 			number, _ := strconv.Atoi(n)
 			r.Topics = append(r.Topics, kmsg.OffsetDeleteRequestTopic{Topic: topic,

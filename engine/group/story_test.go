@@ -34,10 +34,10 @@ func TestStories(t *testing.T) {
 			}
 			var told []string
 			s := newStage(t, Defaults())
-			for _, block := range strings.Split(strings.TrimSpace(string(old)), "\n\n") {
+			for block := range strings.SplitSeq(strings.TrimSpace(string(old)), "\n\n") {
 				script, _, _ := strings.Cut(block, "\n----")
 				s.out = Effects{}
-				for _, line := range strings.Split(script, "\n") {
+				for line := range strings.SplitSeq(script, "\n") {
 					if line != "" && line[0] != '#' {
 						s.run(line)
 					}

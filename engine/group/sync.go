@@ -128,7 +128,7 @@ func (g *group) assign(req *kmsg.SyncGroupRequest) {
 func (g *group) synced(m *member) *kmsg.SyncGroupResponse {
 	resp := kmsg.NewSyncGroupResponse()
 	if g.protocolType != "" {
-		resp.ProtocolType = kmsg.StringPtr(g.protocolType)
+		resp.ProtocolType = new(g.protocolType)
 	}
 	resp.Protocol = g.protocol
 	resp.MemberAssignment = m.assignment

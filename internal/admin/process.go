@@ -35,7 +35,7 @@ func (e *emitter) process() {
 
 // storage picks two figures of /proc/self/io.
 func storage(text string) (written, read float64) {
-	for _, line := range strings.Split(text, "\n") {
+	for line := range strings.SplitSeq(text, "\n") {
 		name, value, _ := strings.Cut(line, ": ")
 		n, _ := strconv.ParseInt(value, 10, 64)
 		switch name {

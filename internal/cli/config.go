@@ -189,7 +189,7 @@ func setting(args []string) ([]change, error) {
 	kv, err := Pairs(args)
 	var out []change
 	for _, p := range kv {
-		out = append(out, change{kmsg.IncrementalAlterConfigOpSet, p[0], kmsg.StringPtr(p[1])})
+		out = append(out, change{kmsg.IncrementalAlterConfigOpSet, p[0], new(p[1])})
 	}
 	return out, err
 }

@@ -69,8 +69,7 @@ func Run(ctx context.Context, root *cobra.Command, args []string, in io.Reader, 
 }
 
 func exitCode(err error) int {
-	var own *Error
-	if errors.As(err, &own) {
+	if own, ok := errors.AsType[*Error](err); ok {
 		return own.Code
 	}
 	if strings.HasPrefix(err.Error(), "unknown command") { // cobra's, of help and completion

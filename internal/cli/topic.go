@@ -48,7 +48,7 @@ func topicCreate(a *App) *cobra.Command {
 			t.Topic, t.NumPartitions, t.ReplicationFactor = name, partitions, replicas
 			for _, p := range kv {
 				c := kmsg.NewCreateTopicsRequestTopicConfig()
-				c.Name, c.Value = p[0], kmsg.StringPtr(p[1])
+				c.Name, c.Value = p[0], new(p[1])
 				t.Configs = append(t.Configs, c)
 			}
 			req.Topics = append(req.Topics, t)
@@ -75,7 +75,7 @@ func topicDelete(a *App) *cobra.Command {
 		req.TimeoutMillis, req.TopicNames = a.millis(), args
 		for _, name := range args {
 			t := kmsg.NewDeleteTopicsRequestTopic()
-			t.Topic = kmsg.StringPtr(name)
+			t.Topic = new(name)
 			req.Topics = append(req.Topics, t)
 		}
 		resp, err := Ask[*kmsg.DeleteTopicsResponse](ctx, a, req)
@@ -198,7 +198,7 @@ func (a *App) metadata(ctx context.Context, names []string, all bool) (*kmsg.Met
 	}
 	for _, n := range names {
 		t := kmsg.NewMetadataRequestTopic()
-		t.Topic = kmsg.StringPtr(n)
+		t.Topic = new(n)
 		req.Topics = append(req.Topics, t)
 	}
 	resp, err := Ask[*kmsg.MetadataResponse](ctx, a, req)

@@ -121,7 +121,7 @@ func TestHelpHasColumns(t *testing.T) {
 		t.Fatal(out.String())
 	}
 	column := 0
-	for _, line := range strings.Split(out.String(), "\n") {
+	for line := range strings.SplitSeq(out.String(), "\n") {
 		before, _, found := strings.Cut(line, "@")
 		if at := utf8.RuneCountInString(before); found && column == 0 {
 			column = at

@@ -206,7 +206,7 @@ func TestCVE_2025_27817(t *testing.T) {
 			t.Errorf("%s: %v", url, err)
 		}
 	}
-	for _, host := range strings.Fields(`169.254.169.254 10.0.0.1 192.168.0.1 100.100.100.200 0.0.0.0 [::1] [::]
+	for host := range strings.FieldsSeq(`169.254.169.254 10.0.0.1 192.168.0.1 100.100.100.200 0.0.0.0 [::1] [::]
 		[fd00:ec2::254] [fe80::1%eth0] [::ffff:10.0.0.1] [64:ff9b::a00:1] 8.8.8.8`) {
 		if err := (Reach{Networks: loopback}).allow("tcp", host+":443", nil); (err == nil) != (host == "8.8.8.8") {
 			t.Errorf("%s: %v", host, err)

@@ -84,7 +84,7 @@ func (c *simChurn) find() {
 	req := kmsg.NewPtrMetadataRequest()
 	req.SetVersion(12)
 	t := kmsg.NewMetadataRequestTopic()
-	t.Topic = kmsg.StringPtr(c.name())
+	t.Topic = new(c.name())
 	req.Topics = append(req.Topics, t)
 	c.link.ask(req, func(r kmsg.Response) {
 		got := r.(*kmsg.MetadataResponse).Topics[0]

@@ -171,7 +171,7 @@ func (m *simSharer) acknowledge() {
 	b := m.b
 	req := kmsg.NewPtrShareAcknowledgeRequest()
 	req.SetVersion(int16(1 + b.rng.IntN(2)))
-	req.GroupID, req.MemberID, req.ShareSessionEpoch = kmsg.StringPtr(shareName(b.losses)), &m.id, m.session
+	req.GroupID, req.MemberID, req.ShareSessionEpoch = new(shareName(b.losses)), &m.id, m.session
 	var v verdict
 	if len(m.has) > 0 {
 		if req.IsRenewAck = req.Version > 1 && m.session > 0 && b.rng.IntN(8) == 0; req.IsRenewAck {
@@ -209,7 +209,7 @@ func (m *simSharer) fetch() {
 	b := m.b
 	req := kmsg.NewPtrShareFetchRequest()
 	req.SetVersion(int16(1 + b.rng.IntN(2)))
-	req.GroupID, req.MemberID, req.ShareSessionEpoch = kmsg.StringPtr(shareName(b.losses)), &m.id, m.session
+	req.GroupID, req.MemberID, req.ShareSessionEpoch = new(shareName(b.losses)), &m.id, m.session
 	req.MaxWaitMillis, req.MinBytes = int32(b.rng.IntN(20)), int32(1+b.rng.IntN(4)/3*b.rng.IntN(5000))
 	req.MaxBytes, req.MaxRecords = int32(1+b.rng.IntN(200_000)), int32(1+b.rng.IntN(60))
 	req.BatchSize, req.ShareAcquireMode = int32(1+b.rng.IntN(60)), int8(b.rng.IntN(2))

@@ -188,8 +188,8 @@ func (s *store) checkDir(p *part, dir string) {
 	s.check(err == nil, "%v", err)
 	var logs []string
 	for _, name := range names {
-		if strings.HasSuffix(name, ".log") {
-			logs = append(logs, strings.TrimSuffix(name, ".log"))
+		if before, ok := strings.CutSuffix(name, ".log"); ok {
+			logs = append(logs, before)
 		}
 	}
 	sort.Strings(logs)

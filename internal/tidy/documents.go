@@ -136,7 +136,7 @@ func (t *tree) named(doc string, line int, word string) {
 		return
 	}
 	p := path.Clean(strings.TrimPrefix(word, "./"))
-	top := strings.Split(p, "/")[0]
+	top, _, _ := strings.Cut(p, "/")
 	if outside(top) && top != ".ci" || !t.exists(top) {
 		return
 	}

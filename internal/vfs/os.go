@@ -188,8 +188,7 @@ func pathError(op, name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	var errno syscall.Errno
-	if errors.As(err, &errno) {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		err = errno
 	}
 	return &fs.PathError{Op: op, Path: name, Err: err}

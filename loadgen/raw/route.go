@@ -78,10 +78,9 @@ const leaderPatience = 30 * time.Second
 func (r *run) firstRoute(ctx context.Context) (*routing, error) {
 	for deadline := time.Now().Add(leaderPatience); ; {
 		to, err := r.route(ctx)
-		var gone *goneError
 		if err == nil && !to.whole() {
 			err = fmt.Errorf("raw: partition %s has no leader", r.places.Name(slices.Index(to.leaders, -1)))
-		} else if !errors.As(err, &gone) {
+		} else if _, ok := errors.AsType[*goneError](err); !ok {
 			return to, err
 		}
 		if time.Now().After(deadline) {

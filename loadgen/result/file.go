@@ -61,8 +61,7 @@ func Read(r io.Reader, name string) (*Run, error) {
 		return nil, &FormatError{name, position(err), err.Error()}
 	}
 	if err := run.Check(); err != nil {
-		var wrong *FormatError
-		if errors.As(err, &wrong) {
+		if wrong, ok := errors.AsType[*FormatError](err); ok {
 			wrong.File = name
 		}
 		return nil, err
@@ -113,8 +112,7 @@ func Writable(path string) error {
 	}
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
-		var at *os.PathError
-		if errors.As(err, &at) {
+		if at, ok := errors.AsType[*os.PathError](err); ok {
 			err = at.Err
 		}
 		return fmt.Errorf("%s cannot be written: %w", path, err)

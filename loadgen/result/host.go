@@ -42,7 +42,7 @@ func (f files) text(name string) string {
 
 // field is what follows the name in the first line of a file that begins with it.
 func (f files) field(file, name, separators string) string {
-	for _, line := range strings.Split(f.text(file), "\n") {
+	for line := range strings.SplitSeq(f.text(file), "\n") {
 		if rest, found := strings.CutPrefix(line, name); found {
 			if value := strings.TrimLeft(rest, separators); value != rest {
 				return strings.TrimSpace(value)
@@ -102,7 +102,7 @@ func (f files) disk(dir string, major, minor uint32) *Disk {
 	d := &Disk{Directory: dir}
 	number := strconv.Itoa(int(major)) + ":" + strconv.Itoa(int(minor))
 	longest := -1
-	for _, line := range strings.Split(f.text("proc/self/mountinfo"), "\n") {
+	for line := range strings.SplitSeq(f.text("proc/self/mountinfo"), "\n") {
 		head, tail, found := strings.Cut(line, " - ")
 		a, b := strings.Fields(head), strings.Fields(tail)
 		if !found || len(a) < 6 || len(b) < 2 {
@@ -143,7 +143,7 @@ func (f files) device(d *Disk, number string) {
 	d.Rotational = block.text("queue/rotational") == "1"
 	d.Cache = block.text("queue/write_cache")
 	d.Model = block.text("device/model")
-	for _, word := range strings.Fields(block.text("queue/scheduler")) {
+	for word := range strings.FieldsSeq(block.text("queue/scheduler")) {
 		if in, chosen := strings.CutPrefix(word, "["); chosen {
 			d.Scheduler = strings.TrimSuffix(in, "]")
 		}

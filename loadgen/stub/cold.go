@@ -97,7 +97,7 @@ func (x *session) metadata(q *kmsg.MetadataRequest) kmsg.Response {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := kmsg.NewPtrMetadataResponse()
-	r.ClusterID, r.ControllerID = kmsg.StringPtr("stub"), 0
+	r.ClusterID, r.ControllerID = new("stub"), 0
 	for _, n := range s.nodes {
 		if n.dead.Load() && !s.o.ListsDead {
 			continue
@@ -109,7 +109,7 @@ func (x *session) metadata(q *kmsg.MetadataRequest) kmsg.Response {
 	if q.Topics == nil {
 		for name := range s.topics {
 			t := kmsg.NewMetadataRequestTopic()
-			t.Topic = kmsg.StringPtr(name)
+			t.Topic = new(name)
 			q.Topics = append(q.Topics, t)
 		}
 	}
@@ -186,7 +186,7 @@ func (x *session) remove(q *kmsg.DeleteTopicsRequest) kmsg.Response {
 	r := kmsg.NewPtrDeleteTopicsResponse()
 	for _, name := range q.TopicNames {
 		t := kmsg.NewDeleteTopicsResponseTopic()
-		t.Topic = kmsg.StringPtr(name)
+		t.Topic = new(name)
 		if !x.n.stub.Delete(name) {
 			t.ErrorCode = int16(protocol.UnknownTopicOrPartition)
 		}

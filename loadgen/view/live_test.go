@@ -52,7 +52,7 @@ func TestLiveOnATerminal(t *testing.T) {
 		if l.lines != 0 {
 			t.Error("a block is left")
 		}
-		for _, line := range strings.Split(got, "\n") {
+		for line := range strings.SplitSeq(got, "\n") {
 			if n := len([]rune(bare(line))); n > width {
 				t.Errorf("%d columns on a terminal of %d: %q", n, width, bare(line))
 			}

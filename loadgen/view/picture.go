@@ -80,7 +80,7 @@ const letter = 7.3
 // wrap breaks a text into lines of at most a width in pixels, between words where there are some.
 func wrap(s string, pixels float64) (lines []string) {
 	most, line := max(int(pixels/letter), 8), []rune{}
-	for _, word := range strings.Fields(s) {
+	for word := range strings.FieldsSeq(s) {
 		w := []rune(word)
 		if len(line) > 0 && len(line)+1+len(w) <= most {
 			line = append(append(line, ' '), w...)

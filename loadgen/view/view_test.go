@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"math/rand"
 	"strings"
@@ -427,9 +428,7 @@ func TestFiguresSayWhatTheyAre(t *testing.T) {
 	} {
 		x := *r
 		x.Latencies = map[result.Kind]result.Summary{}
-		for k, v := range r.Latencies {
-			x.Latencies[k] = v
-		}
+		maps.Copy(x.Latencies, r.Latencies)
 		c.change(&x)
 		var out bytes.Buffer
 		if err := text(&out, screen{}, &x); err != nil || !strings.Contains(out.String(), c.want) || strings.Contains(out.String(), c.never) {

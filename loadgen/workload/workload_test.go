@@ -146,7 +146,7 @@ func TestChecks(t *testing.T) {
 		{Verify, "read-only=true from=end", "from"},
 	} {
 		w := New(c.mode)
-		for _, pair := range strings.Fields(c.set) {
+		for pair := range strings.FieldsSeq(c.set) {
 			name, text, _ := strings.Cut(pair, "=")
 			if err := w.Set(name, text); err != nil {
 				t.Fatalf("%s: %v", c.set, err)

@@ -124,7 +124,7 @@ func checkKmsgRecords(t *testing.T, v View, list []record) {
 func TestEveryCodecBack(t *testing.T) {
 	r := rand.New(rand.NewPCG(2, 1))
 	var b Builder
-	for codec := None; codec < codecCount; codec++ {
+	for codec := range codecCount {
 		for _, n := range []int{1, 3, 500, 3000} {
 			list := someRecords(r, n)
 			for _, level := range []int{DefaultLevel, 1, 3, 9, 12, 22} {
@@ -262,8 +262,8 @@ func TestNext(t *testing.T) {
 
 func TestRecompress(t *testing.T) {
 	list := someRecords(rand.New(rand.NewPCG(6, 1)), 300)
-	for from := None; from < codecCount; from++ {
-		for to := None; to < codecCount; to++ {
+	for from := range codecCount {
+		for to := range codecCount {
 			v := build(t, Options{Codec: from, BaseOffset: 3, LeaderEpoch: 4, Idempotent: true, ProducerID: 5,
 				ProducerEpoch: 6, BaseSequence: 7}, list)
 			w, code := Recompress(v, to, DefaultLevel, 1<<20)

@@ -101,7 +101,7 @@ func TestGreatestTime(t *testing.T) {
 	for _, at := range times {
 		list = append(list, record{millis: at, value: []byte("v")})
 	}
-	for codec := None; codec < codecCount; codec++ {
+	for codec := range codecCount {
 		for _, lie := range []int64{0, -1, -2, math.MinInt64, math.MaxInt64, l.Now - 86400_000, l.Now + 86400_000, l.Now - 9001} {
 			v := bytes.Clone(build(t, Options{Codec: codec}, list))
 			binary.BigEndian.PutUint64(v[posMaxTimestamp:], uint64(lie))
@@ -214,7 +214,7 @@ func TestInspect(t *testing.T) {
 
 func FuzzBatch(f *testing.F) {
 	r := rand.New(rand.NewPCG(9, 9))
-	for codec := None; codec < codecCount; codec++ {
+	for codec := range codecCount {
 		f.Add([]byte(bytes.Clone(build(f, Options{Codec: codec}, someRecords(r, 4)))))
 	}
 	l := limits()

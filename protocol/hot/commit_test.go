@@ -11,11 +11,11 @@ import (
 
 func commitBody(version int16) []byte {
 	req := kmsg.OffsetCommitRequest{
-		Version: version, Group: "g", Generation: 3, MemberID: "m", InstanceID: kmsg.StringPtr("i"),
+		Version: version, Group: "g", Generation: 3, MemberID: "m", InstanceID: new("i"),
 		RetentionTimeMillis: 9, Topics: []kmsg.OffsetCommitRequestTopic{
 			{Topic: "t", TopicID: [16]byte{1}, Partitions: []kmsg.OffsetCommitRequestTopicPartition{
-				{Partition: 1, Offset: 2, LeaderEpoch: 4, Metadata: kmsg.StringPtr("note")},
-				{Partition: 5, Metadata: kmsg.StringPtr("")}, {Offset: -1},
+				{Partition: 1, Offset: 2, LeaderEpoch: 4, Metadata: new("note")},
+				{Partition: 5, Metadata: new("")}, {Offset: -1},
 			}},
 			{Topic: "u"},
 		},

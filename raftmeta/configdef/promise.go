@@ -122,10 +122,8 @@ func baseName(name string) string {
 func promiseOf(name string) string {
 	base := baseName(name)
 	for _, f := range promised {
-		for _, n := range f.names {
-			if n == base {
-				return f.what
-			}
+		if slices.Contains(f.names, base) {
+			return f.what
 		}
 	}
 	if base != name && strings.HasPrefix(base, "max.connection") && !limitsListener(name) {

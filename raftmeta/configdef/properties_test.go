@@ -98,7 +98,7 @@ const goneNames = `
 	metrics.jmx.include metrics.jmx.exclude`
 
 func TestNamesOfAllVersionsAreKnown(t *testing.T) {
-	for _, name := range strings.Fields(goneNames) {
+	for name := range strings.FieldsSeq(goneNames) {
 		if known, _ := Known(name); !known {
 			t.Errorf("%s: not a name of Kafka's?", name)
 		}

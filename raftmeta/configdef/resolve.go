@@ -1,6 +1,7 @@
 package configdef
 
 import (
+	"maps"
 	"math"
 	"strconv"
 	"strings"
@@ -44,9 +45,7 @@ const maxMemo = 1 << 16
 // CheckStatic.
 func NewResolver(node protocol.NodeID, static map[string]string) *Resolver {
 	r := &Resolver{node: strconv.Itoa(int(node)), static: map[string]string{}}
-	for name, v := range static {
-		r.static[name] = v
-	}
+	maps.Copy(r.static, static)
 	return r
 }
 

@@ -245,8 +245,7 @@ func (r *Reader) rebuild(owners *partdir.Owners, files vfs.FS, p Purpose, l *Loa
 		f.Append(v, pos, r.log.Interval)
 		return nil
 	})
-	var bad *manifest.CorruptError
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*manifest.CorruptError](err); ok {
 		l.Broken = append(l.Broken, bad)
 	} else if err != nil {
 		return err

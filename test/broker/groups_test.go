@@ -21,7 +21,7 @@ type bigMember struct {
 func (m *bigMember) become(t *testing.T, c *kgo.Client, metadata int) int16 {
 	t.Helper()
 	join := kmsg.NewPtrJoinGroupRequest()
-	join.Group, join.ProtocolType, join.InstanceID = m.group, "big", kmsg.StringPtr("one")
+	join.Group, join.ProtocolType, join.InstanceID = m.group, "big", new("one")
 	join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 60_000, 60_000
 	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "p", Metadata: make([]byte, metadata)}}
 	joined, err := join.RequestWith(within(t, time.Minute), c)
@@ -32,7 +32,7 @@ func (m *bigMember) become(t *testing.T, c *kgo.Client, metadata int) int16 {
 	sync := kmsg.NewPtrSyncGroupRequest()
 	sync.Group, sync.MemberID, sync.Generation = m.group, m.id, m.generation
 	sync.InstanceID = join.InstanceID
-	sync.ProtocolType, sync.Protocol = kmsg.StringPtr("big"), kmsg.StringPtr("p")
+	sync.ProtocolType, sync.Protocol = new("big"), new("p")
 	synced, err := sync.RequestWith(within(t, time.Minute), c)
 	if err != nil {
 		t.Fatal("sync", err)
@@ -44,7 +44,7 @@ func (m *bigMember) beat(t *testing.T, c *kgo.Client) int16 {
 	t.Helper()
 	beat := kmsg.NewPtrHeartbeatRequest()
 	beat.Group, beat.MemberID, beat.Generation = m.group, m.id, m.generation
-	beat.InstanceID = kmsg.StringPtr("one")
+	beat.InstanceID = new("one")
 	resp, err := beat.RequestWith(within(t, time.Minute), c)
 	if err != nil {
 		t.Fatal("beat", err)
@@ -62,7 +62,7 @@ func commitAll(t *testing.T, c *kgo.Client, parts int32, metadata int) map[int16
 	for n := range parts {
 		rp := kmsg.NewOffsetCommitRequestTopicPartition()
 		rp.Partition, rp.Offset = n, 7
-		rp.Metadata = kmsg.StringPtr(strings.Repeat("m", metadata))
+		rp.Metadata = new(strings.Repeat("m", metadata))
 		rt.Partitions = append(rt.Partitions, rp)
 	}
 	req.Topics = append(req.Topics, rt)

@@ -18,7 +18,7 @@ type logged map[string]any
 // events are the log's lines so far; each key must be one word.
 func (p *Process) events(t *testing.T) (list []logged) {
 	t.Helper()
-	for _, line := range strings.Split(p.Log(), "\n") {
+	for line := range strings.SplitSeq(p.Log(), "\n") {
 		var e logged
 		if !strings.HasPrefix(line, "{") {
 			continue

@@ -134,7 +134,7 @@ func TestLeadersThatLackTheListener(t *testing.T) {
 		12: "[-1 72 3 2 -1 72 3 2 3 0 3 2]",
 	} {
 		m, err := brokers.Ask[*kmsg.MetadataResponse](other, &kmsg.MetadataRequest{
-			Version: version, Topics: []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("t")}}})
+			Version: version, Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}})
 		must(t, err)
 		var got []string
 		for _, p := range m.Topics[0].Partitions {

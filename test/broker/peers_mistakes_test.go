@@ -69,7 +69,7 @@ func TestBatchTooLargeForOneFollower(t *testing.T) {
 		req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1,
 			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2, 3}}},
 			Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: &least},
-				{Name: "max.message.bytes", Value: kmsg.StringPtr("31457280")}}})
+				{Name: "max.message.bytes", Value: new("31457280")}}})
 	}
 	_, err := req.RequestWith(t.Context(), w.cl)
 	must(t, err)

@@ -96,7 +96,7 @@ func hostile() [][]byte {
 		header(19, 2, lots...), header(11, 5, 0x7f, 0xff), header(8, 2, 0, 1, 'g', 0, 0, 0, 0, 0, 0, 0x7f, 0xff),
 		header(1, 4, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff),
 	}
-	for key := int16(0); key < 95; key++ { // every key with a body of ones
+	for key := range int16(95) { // every key with a body of ones
 		v := protocol.VersionsOf(protocol.Key(key))
 		list = append(list, header(key, v.Max, slices.Repeat([]byte{0xff}, 64)...))
 	}

@@ -77,8 +77,7 @@ func (g *groups) runSimple(ctx context.Context) {
 
 // acked notes what became of a commit. One that was not sent, or not answered, may be there or not.
 func (g *groups) acked(group, topic string, partition int32, err error, offset int64) {
-	var code *kerr.Error
-	if errors.As(err, &code) {
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
 		g.refused.Store(&code.Code)
 	} else if p, known := traffic.Find(g.places, topic, partition); known && err == nil {
 		g.h.CommitAck(group, p, offset)

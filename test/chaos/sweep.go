@@ -34,7 +34,7 @@ func sweep() {
 
 // ownerOf gives the process that made a scratch path, or 0.
 func ownerOf(path string) int {
-	for _, part := range strings.Split(path, string(filepath.Separator)) {
+	for part := range strings.SplitSeq(path, string(filepath.Separator)) {
 		if rest, ours := strings.CutPrefix(part, scratchPrefix); ours {
 			pid, _, _ := strings.Cut(rest, "-")
 			n, _ := strconv.Atoi(pid)

@@ -274,7 +274,7 @@ func shape(l string) string {
 // lacks returns the first shown line that the output does not have, in order; "" when it has all.
 func lacks(out, shown string) string {
 	got := strings.Split(out, "\n")
-	for _, want := range strings.Split(strings.TrimSpace(shown), "\n") {
+	for want := range strings.SplitSeq(strings.TrimSpace(shown), "\n") {
 		i := slices.IndexFunc(got, func(l string) bool { return shape(l) == shape(want) })
 		if i < 0 {
 			return want

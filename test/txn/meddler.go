@@ -49,7 +49,7 @@ func (m *meddler) run(ctx context.Context) {
 	}
 }
 
-func (m *meddler) name() *string { return kmsg.StringPtr(fmt.Sprintf("meddler-%d", m.id)) }
+func (m *meddler) name() *string { return new(fmt.Sprintf("meddler-%d", m.id)) }
 
 // begin takes over the id. What is late from now on is of former epochs.
 func (m *meddler) begin() error {

@@ -58,8 +58,8 @@ func (t *Turn) JoinClassic(c Client, r *kmsg.JoinGroupRequest) *kmsg.JoinGroupRe
 	}
 	t.beat(c, id, wantedClassic(g.Member(id), c, r, &metadata), t.ownedClassic(&metadata))
 	resp.MemberID, resp.Generation = id, g.members[id].Current.Epoch
-	resp.ProtocolType = kmsg.StringPtr(ProtocolType)
-	resp.Protocol = kmsg.StringPtr(g.members[id].Info.Classic.Protocols[0].Name)
+	resp.ProtocolType = new(ProtocolType)
+	resp.Protocol = new(g.members[id].Info.Classic.Protocols[0].Name)
 	return resp
 }
 
@@ -217,8 +217,8 @@ func (t *Turn) SyncClassic(r *kmsg.SyncGroupRequest) *kmsg.SyncGroupResponse {
 		resp.ErrorCode = int16(code)
 		return resp
 	}
-	resp.ProtocolType = kmsg.StringPtr(ProtocolType)
-	resp.Protocol = kmsg.StringPtr(m.Info.Classic.Protocols[0].Name)
+	resp.ProtocolType = new(ProtocolType)
+	resp.Protocol = new(m.Info.Classic.Protocols[0].Name)
 	resp.MemberAssignment = t.Bytes(m, m.current().Assigned.Set())
 	return resp
 }

@@ -80,7 +80,7 @@ func (t *Turn) Heartbeat(c Client, r *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.
 	if r.MemberEpoch < 0 {
 		resp.ErrorCode = int16(t.leave(r))
 		if resp.ErrorCode == 0 {
-			resp.MemberID, resp.MemberEpoch = kmsg.StringPtr(strings.Clone(r.MemberID)), r.MemberEpoch
+			resp.MemberID, resp.MemberEpoch = new(strings.Clone(r.MemberID)), r.MemberEpoch
 		}
 		return resp
 	}

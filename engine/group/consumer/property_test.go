@@ -35,7 +35,7 @@ func TestRandomMembers(t *testing.T) {
 		for i := range people {
 			people[i] = &person{id: fmt.Sprint("p", i), names: []string{"t"}}
 			if i < 2 {
-				people[i].instance = kmsg.StringPtr(fmt.Sprint("i", i))
+				people[i].instance = new(fmt.Sprint("i", i))
 			}
 		}
 		for range 250 {

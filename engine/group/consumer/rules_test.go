@@ -37,8 +37,8 @@ func TestFields(t *testing.T) {
 		"regex only":         {Join, func(r *request) { r.SubscribedTopicNames, r.SubscribedTopicRegex = nil, &empty }, protocol.None},
 		"epoch -3":           {-3, nil, protocol.InvalidRequest},
 		"-2 of nobody":       {LeaveStatic, nil, protocol.InvalidRequest},
-		"an unknown wish":    {Join, func(r *request) { r.ServerAssignor = kmsg.StringPtr("sticky") }, protocol.UnsupportedAssignor},
-		"a known wish":       {Join, func(r *request) { r.ServerAssignor = kmsg.StringPtr("range") }, protocol.None},
+		"an unknown wish":    {Join, func(r *request) { r.ServerAssignor = new("sticky") }, protocol.UnsupportedAssignor},
+		"a known wish":       {Join, func(r *request) { r.ServerAssignor = new("range") }, protocol.None},
 		"a long id":          {Join, func(r *request) { r.MemberID = strings.Repeat("x", 1<<15) }, protocol.InvalidRequest},
 		"nothing but itself": {7, nil, protocol.None},
 	} {
@@ -130,7 +130,7 @@ func TestAssignmentsFollowAtIntervals(t *testing.T) {
 
 func TestStaticMembers(t *testing.T) {
 	s := newStage(t)
-	static := func(r *request) { r.InstanceID = kmsg.StringPtr("i") }
+	static := func(r *request) { r.InstanceID = new("i") }
 	s.send(beat("a", Join, static))
 	for name, c := range map[string]struct {
 		id     string
@@ -140,7 +140,7 @@ func TestStaticMembers(t *testing.T) {
 	}{
 		"a second one":    {"b", Join, static, protocol.UnreleasedInstanceId},
 		"another id":      {"b", 2, static, protocol.FencedInstanceId},
-		"nobody's":        {"a", 2, func(r *request) { r.InstanceID = kmsg.StringPtr("j") }, protocol.UnknownMemberId},
+		"nobody's":        {"a", 2, func(r *request) { r.InstanceID = new("j") }, protocol.UnknownMemberId},
 		"another leaves":  {"b", Leave, static, protocol.FencedInstanceId},
 		"nobody leaves":   {"b", Leave, nil, protocol.UnknownMemberId},
 		"the one that is": {"a", 2, static, protocol.None},
@@ -333,7 +333,7 @@ func TestLargeGroupsTakeAHelper(t *testing.T) {
 func TestHelpersAreOvertaken(t *testing.T) {
 	s := newStage(t)
 	s.topic("t", 3000)
-	static := func(r *request) { r.InstanceID = kmsg.StringPtr("i") }
+	static := func(r *request) { r.InstanceID = new("i") }
 	s.send(beat("a", Join, static))
 	s.now += 2000
 	s.turn(true, func(t *Turn) { t.Heartbeat(Client{}, beat("x", Join, nil)) })

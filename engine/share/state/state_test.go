@@ -38,7 +38,7 @@ func TestBytesAreKafkas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, line := range strings.Split(strings.TrimSpace(string(b)), "\n") {
+	for line := range strings.SplitSeq(strings.TrimSpace(string(b)), "\n") {
 		f := strings.Fields(line)
 		v, kind := samples[f[0]], int16(snapshotKind)
 		if f[0] == "update" {

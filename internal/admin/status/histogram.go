@@ -91,10 +91,7 @@ func (h *Histogram) Quantile(q float64) uint64 {
 // AtMost is the number of values below 2^exp, for exp ≥ 3: exact, since octaves
 // end at powers of two.
 func (h *Histogram) AtMost(exp int) uint64 {
-	last := linear + perOct*(exp-3)
-	if last > Buckets {
-		last = Buckets
-	}
+	last := min(linear+perOct*(exp-3), Buckets)
 	var n uint64
 	for _, c := range h.Counts[:last] {
 		n += c

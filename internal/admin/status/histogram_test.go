@@ -6,7 +6,7 @@ import (
 )
 
 func TestBucketsTileTheNumbers(t *testing.T) {
-	for i := 0; i < Buckets-1; i++ {
+	for i := range Buckets - 1 {
 		if got := bucket(upper(i)); got != i {
 			t.Fatalf("upper(%d) = %d falls into bucket %d", i, upper(i), got)
 		}

@@ -104,7 +104,7 @@ func link(schemas []schema) (file protoreflect.FileDescriptor, missing []string,
 		if err != nil || (proto.UnmarshalOptions{RecursionLimit: depthMax}).Unmarshal(raw, &d) != nil {
 			return nil, nil, errors.New("the schema registry does not serve format=serialized")
 		}
-		d.Name = proto.String(cmp.Or(s.name, "."))
+		d.Name = new(cmp.Or(s.name, "."))
 		if longestScope(len(d.GetPackage()), d.MessageType, d.Service) > scopeMax || !reached.add(&d) ||
 			!namesAreShort(d.ProtoReflect()) {
 			return nil, nil, errors.New("its names are too long, or its imports too many")
