@@ -18,8 +18,12 @@ import (
 	"millrace/bench/process"
 )
 
-// Version is the release that pom.xml names.
-const Version = "4.3.1"
+const (
+	// Version is the release that pom.xml names: the one that answers and figures are compared with.
+	Version = "4.3.1"
+	// Newest is the release whose clients and tools have to work.
+	Newest = "4.4.0"
+)
 
 //go:embed pom.xml
 var pom []byte
@@ -39,9 +43,14 @@ type Jars struct {
 	home string
 }
 
-// Fetch resolves the jars into cache/kafka-VERSION, once.
+// Fetch resolves the jars of Version into cache/kafka-VERSION, once.
 func Fetch(ctx context.Context, cache string) (*Jars, error) {
-	home, err := filepath.Abs(filepath.Join(cache, "kafka-"+Version))
+	return FetchRelease(ctx, cache, Version)
+}
+
+// FetchRelease is Fetch for any release that Maven Central has.
+func FetchRelease(ctx context.Context, cache, version string) (*Jars, error) {
+	home, err := filepath.Abs(filepath.Join(cache, "kafka-"+version))
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +67,7 @@ func Fetch(ctx context.Context, cache string) (*Jars, error) {
 	if err := os.WriteFile(filepath.Join(home, "log4j2.properties"), []byte(logging), 0o644); err != nil {
 		return nil, err
 	}
-	mvn := exec.CommandContext(ctx, "mvn", "-q", "-B", "dependency:copy-dependencies",
+	mvn := exec.CommandContext(ctx, "mvn", "-q", "-B", "dependency:copy-dependencies", "-Dkafka.version="+version,
 		"-DoutputDirectory="+filepath.Join(home, "libs"))
 	mvn.Dir = home
 	if out, err := mvn.CombinedOutput(); err != nil {

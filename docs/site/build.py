@@ -9,7 +9,7 @@ import sys
 import tarfile
 from pathlib import Path
 
-MERMAID = "11.12.0"
+MERMAID = "13.0.0"
 HERE = Path(__file__).parent
 WORK = Path(".cache/site")
 SOURCE = WORK / "source"

@@ -9,7 +9,7 @@
   </properties>
   <dependencies>
     <dependency>
-      <groupId>io.debezium</groupId><artifactId>debezium-connector-postgres</artifactId><version>3.7.1.Final</version>
+      <groupId>io.debezium</groupId><artifactId>debezium-connector-postgres</artifactId><version>3.8.0.Final</version>
     </dependency>
   </dependencies>
 </project>

@@ -9,22 +9,22 @@
   </properties>
   <dependencies>
     <dependency>
-      <groupId>org.apache.flink</groupId><artifactId>flink-streaming-java</artifactId><version>2.2.1</version>
+      <groupId>org.apache.flink</groupId><artifactId>flink-streaming-java</artifactId><version>2.4.0</version>
     </dependency>
     <dependency>
-      <groupId>org.apache.flink</groupId><artifactId>flink-clients</artifactId><version>2.2.1</version>
+      <groupId>org.apache.flink</groupId><artifactId>flink-clients</artifactId><version>2.4.0</version>
     </dependency>
     <dependency>
-      <groupId>org.apache.flink</groupId><artifactId>flink-connector-base</artifactId><version>2.2.1</version>
+      <groupId>org.apache.flink</groupId><artifactId>flink-connector-base</artifactId><version>2.4.0</version>
     </dependency>
     <dependency>
       <groupId>org.apache.flink</groupId><artifactId>flink-connector-kafka</artifactId><version>5.0.0-2.2</version>
     </dependency>
     <dependency>
-      <groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.24.3</version>
+      <groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.26.1</version>
     </dependency>
     <dependency>
-      <groupId>org.apache.logging.log4j</groupId><artifactId>log4j-core</artifactId><version>2.24.3</version>
+      <groupId>org.apache.logging.log4j</groupId><artifactId>log4j-core</artifactId><version>2.26.1</version>
     </dependency>
   </dependencies>
 </project>

@@ -2,12 +2,12 @@
 'use strict'
 
 const fs = require('fs')
+const zlib = require('zlib')
 const { Kafka, CompressionTypes, CompressionCodecs, ConfigResourceTypes, logLevel,
   PartitionAssigners } = require('kafkajs')
 const snappy = require('snappyjs')
 const lz4 = require('lz4js')
 const xxh32 = require('lz4js/xxh32.js')
-const zstd = require('@bokuweb/zstd-wasm')
 
 const { BOOTSTRAP, FIXTURE, FOREIGN, PREFIX } = process.env
 const essentialOnly = process.env.ESSENTIAL === '1'
@@ -52,8 +52,8 @@ CompressionCodecs[CompressionTypes.LZ4] = () => ({
   decompress: async buffer => Buffer.from(lz4.decompress(buffer)),
 })
 CompressionCodecs[CompressionTypes.ZSTD] = () => ({
-  compress: async encoder => Buffer.from(zstd.compress(encoder.buffer, 3)),
-  decompress: async buffer => Buffer.from(zstd.decompress(buffer)),
+  compress: async encoder => zlib.zstdCompressSync(encoder.buffer),
+  decompress: async buffer => zlib.zstdDecompressSync(buffer),
 })
 
 const types = {
@@ -355,7 +355,6 @@ async function test (name, fn, essential = true) {
 
 async function main () {
   console.log(`VERSION\t${require('kafkajs/package.json').version}`)
-  await zstd.init()
   for (const c of codecs) await test(`codec ${c}`, () => codec(c))
   for (const c of codecs) await test(`foreign ${c}`, () => foreign(c))
   await test('rebalance', rebalance)

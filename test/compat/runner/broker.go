@@ -90,7 +90,7 @@ func apache(t *tools, dir string) *broker {
 	port := process.FreePort()
 	return &broker{what: "Apache Kafka " + kafka.Version, addr: fmt.Sprintf("127.0.0.1:%d", port),
 		logDir: filepath.Join(dir, "data"), launch: func(ctx context.Context) (*process.Process, error) {
-			b, err := t.jars.Start(ctx, kafka.Options{Dir: dir, Port: port, Heap: "512m", Extra: soon})
+			b, err := t.oracle.Start(ctx, kafka.Options{Dir: dir, Port: port, Heap: "512m", Extra: soon})
 			if err != nil {
 				return nil, err
 			}

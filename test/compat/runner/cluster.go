@@ -59,7 +59,7 @@ func threeBrokers(t *tools, work string, apache, aided bool) *broker {
 			return nil, r.restart(ctx, true)
 		}
 		if apache {
-			r.Kafka = t.jars // installed by now
+			r.Kafka = t.oracle // installed by now
 		}
 		if r.door, err = net.Listen("tcp", b.addr); err != nil {
 			return nil, err

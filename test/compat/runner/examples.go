@@ -67,7 +67,7 @@ func (c *campaign) example(ctx context.Context, name, dir string) {
 		return
 	}
 	var delivered []string
-	for _, command := range strings.Split(strings.TrimSpace(blocks[0].Text), "\n") {
+	for command := range strings.SplitSeq(strings.TrimSpace(blocks[0].Text), "\n") {
 		start := time.Now()
 		x := c.shell(dir, command)
 		what, err := "install", error(nil)
@@ -171,7 +171,7 @@ var colours = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 
 // complaint adds what stands on standard error, but for the news of go run's downloads.
 func (x *program) complaint(err error) error {
-	for _, l := range strings.Split(colours.ReplaceAllString(x.errors.String(), ""), "\n") {
+	for l := range strings.SplitSeq(colours.ReplaceAllString(x.errors.String(), ""), "\n") {
 		if l != "" && !strings.HasPrefix(l, "go: downloading") {
 			err = errors.Join(err, errors.New(l))
 		}

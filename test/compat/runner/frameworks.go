@@ -87,7 +87,7 @@ func (s *stage) play(steps ...act) error {
 // java starts a program in a JVM, under a name by which it can be killed.
 func (s *stage) java(name, classpath string, args ...string) error {
 	argv := []string{"-XX:TieredStopAtLevel=1", "-Xmx1g", s.c.tools.jars.Logging()}
-	for _, inside := range strings.Fields("java.io java.lang java.lang.invoke java.lang.reflect java.net java.nio " +
+	for inside := range strings.FieldsSeq("java.io java.lang java.lang.invoke java.lang.reflect java.net java.nio " +
 		"java.util java.util.concurrent java.util.concurrent.atomic sun.nio.ch sun.nio.cs sun.security.action " +
 		"sun.util.calendar") { // what Flink and Spark look into
 		argv = append(argv, "--add-opens=java.base/"+inside+"=ALL-UNNAMED")

@@ -21,11 +21,12 @@ type tools struct {
 	node        string // directory with node_modules
 	kcat        string // kcat's binary and the libraries it brought
 	kcatLibs    string
-	gosuite     string // binary with the Go clients
-	jars        *kafka.Jars
-	streams     string // directory with Kafka Streams' jars
-	transform   string // directory with java/Transform.java's classes
-	member      string // the same of java/Member.java
+	gosuite     string      // binary with the Go clients
+	jars        *kafka.Jars // clients and tools, of the newest release
+	oracle      *kafka.Jars // the broker to compare with
+	streams     string      // directory with Kafka Streams' jars
+	transform   string      // directory with java/Transform.java's classes
+	member      string      // the same of java/Member.java
 }
 
 // once runs make when the named inputs changed since it last succeeded (R1).
@@ -67,7 +68,7 @@ func run(ctx context.Context, dir, name string, args ...string) error {
 
 func (t *tools) installPython(ctx context.Context) error {
 	req := filepath.Join(t.repo, "test/compat/python/requirements.txt")
-	dir, err := t.once("python", []string{req}, func(dir string) error {
+	dir, err := t.once("python", []string{req, filepath.Join(t.repo, ".python-version")}, func(dir string) error {
 		if err := run(ctx, dir, "python3", "-m", "venv", dir); err != nil {
 			return err
 		}
@@ -145,7 +146,12 @@ func (t *tools) installGo(ctx context.Context) error {
 }
 
 func (t *tools) installJava(ctx context.Context) (err error) {
-	t.jars, err = kafka.Fetch(ctx, t.cache)
+	t.jars, err = kafka.FetchRelease(ctx, t.cache, kafka.Newest)
+	return err
+}
+
+func (t *tools) installOracle(ctx context.Context) (err error) {
+	t.oracle, err = kafka.Fetch(ctx, t.cache)
 	return err
 }
 

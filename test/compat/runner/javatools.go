@@ -41,7 +41,7 @@ const (
 	topicCommand  = "org.apache.kafka.tools.TopicCommand"
 	groupCommand  = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
 	shareCommand  = "org.apache.kafka.tools.consumer.group.ShareGroupCommand"
-	configCommand = "kafka.admin.ConfigCommand"
+	configCommand = "org.apache.kafka.tools.ConfigCommand"
 	consoleIn     = "org.apache.kafka.tools.ConsoleProducer"
 	consoleOut    = "org.apache.kafka.tools.consumer.ConsoleConsumer"
 	clusterTool   = "org.apache.kafka.tools.ClusterTool"
@@ -152,7 +152,7 @@ const perfCase = "kafka-producer-perf-test and consumer-perf-test"
 // javaTools drives the tools of Kafka's bin directory by their classes.
 func (c *campaign) javaTools(ctx context.Context) {
 	client := "java-tools" + c.suffix
-	c.report.add(result{client: client, version: kafka.Version, name: "class path", state: "PASS"})
+	c.report.add(result{client: client, version: kafka.Newest, name: "class path", state: "PASS"})
 	_ = c.judge(client, "console producer and consumer", func() error { return c.kafkaConsole(ctx) })
 	for _, j := range append([]javaCase{c.getOffsets()}, javaCases...) {
 		if ctx.Err() != nil {

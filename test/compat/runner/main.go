@@ -174,7 +174,12 @@ func (c *campaign) install(ctx context.Context, oracle bool) error {
 	streams, transactions := c.wanted("kafka-streams") || c.wanted("streams-crash"), c.wanted("transactions")
 	shares, members := c.wanted("java-share") || c.wanted("share-crash"), c.wanted("members")
 	java := c.wanted("java-client") || c.wanted("java-tools") || c.frameworksNamed() || c.securityWanted()
-	if oracle || java || streams || transactions || shares || members {
+	if oracle {
+		if err := t.installOracle(ctx); err != nil {
+			return err
+		}
+	}
+	if java || streams || transactions || shares || members {
 		if err := t.installJava(ctx); err != nil {
 			return err
 		}

@@ -53,7 +53,10 @@ status.storage.replication.factor=1`
 // mirror copies a topic from Kafka, with the group that reads it, and another one back, exactly once, while
 // MirrorMaker and the broker are killed.
 func (c *campaign) mirror(ctx context.Context, s *stage) error {
-	peer, err := c.tools.jars.Start(ctx, kafka.Options{Dir: filepath.Join(s.dir, "kafka"), Heap: "512m"})
+	if err := c.tools.installOracle(ctx); err != nil {
+		return err
+	}
+	peer, err := c.tools.oracle.Start(ctx, kafka.Options{Dir: filepath.Join(s.dir, "kafka"), Heap: "512m"})
 	if err != nil {
 		return err
 	}

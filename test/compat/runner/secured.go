@@ -140,7 +140,7 @@ func (s *secured) apache() *broker {
 	s.addListener("controller", "PLAINTEXT", nil)
 	s.settings["controller.quorum.voters"] = "1@" + s.addrs["controller"]
 	return &broker{what: "Apache Kafka " + kafka.Version, launch: func(ctx context.Context) (*process.Process, error) {
-		b, err := s.tools.jars.Launch(ctx, kafka.Options{Dir: s.dir, Heap: "512m", Extra: s.settings,
+		b, err := s.tools.oracle.Launch(ctx, kafka.Options{Dir: s.dir, Heap: "512m", Extra: s.settings,
 			Enter: []string{"env", "JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1 " + s.allowedURLs()}})
 		if err != nil {
 			return nil, err

@@ -116,7 +116,7 @@ func (c *campaign) runProgram(ctx context.Context, client string, cmd *exec.Cmd,
 }
 
 func (c *campaign) parse(client, out string) (version string, cases, failed int) {
-	for _, line := range strings.Split(out, "\n") {
+	for line := range strings.SplitSeq(out, "\n") {
 		f := strings.SplitN(line, "\t", 4)
 		switch {
 		case f[0] == "VERSION" && len(f) > 1:

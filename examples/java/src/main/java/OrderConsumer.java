@@ -16,7 +16,7 @@ public final class OrderConsumer {
     private static final String TOPIC = "orders";
     private static final String GROUP = "billing";
 
-    public static void main(String[] args) {
+    public static void main() {
         Properties config = new Properties();
         config.put(ConsumerConfig.BOOTSTRAP_SERVERS_CONFIG,
                 System.getenv().getOrDefault("BOOTSTRAP_SERVERS", "localhost:9092"));
@@ -37,7 +37,7 @@ public final class OrderConsumer {
                 records.forEach(OrderConsumer::handle);
                 commit(consumer, records);
             }
-        } catch (WakeupException stop) {
+        } catch (WakeupException _) {
             // Ctrl-C; close has left the group, so that others take over at once.
         } catch (KafkaException error) {
             failure = error.getMessage();
@@ -74,7 +74,7 @@ public final class OrderConsumer {
             consumer.wakeup();
             try {
                 closed.await();
-            } catch (InterruptedException e) {
+            } catch (InterruptedException _) {
                 Thread.currentThread().interrupt();
             }
         }));

@@ -10,7 +10,7 @@ public final class OrderProducer {
     private static final String TOPIC = "orders";
     private static final String[] CUSTOMERS = {"alice", "bob", "carol"};
 
-    public static void main(String[] args) {
+    public static void main() {
         Properties config = new Properties();
         config.put(ProducerConfig.BOOTSTRAP_SERVERS_CONFIG,
                 System.getenv().getOrDefault("BOOTSTRAP_SERVERS", "localhost:9092"));
