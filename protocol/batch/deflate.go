@@ -120,12 +120,16 @@ func lz4Level(level int) lz4.CompressionLevel {
 	return lz4.Level1 << (min(level, 9) - 1)
 }
 
+// zstdMost is the highest level in use. The library has one beyond it that, by its own account, is 5 to 40 times
+// slower: whoever may configure a topic could keep all helpers busy with it.
+const zstdMost = zstd.SpeedBestCompression
+
 // zstdEncoders keeps encoders, whose tables take megabytes, by level.
-var zstdEncoders [zstd.SpeedBestCompression + 1]sync.Pool
+var zstdEncoders [zstdMost + 1]sync.Pool
 
 func zstdLevel(level int) zstd.EncoderLevel {
 	if level == DefaultLevel {
 		return zstd.SpeedDefault
 	}
-	return zstd.EncoderLevelFromZstd(level)
+	return min(zstd.EncoderLevelFromZstd(level), zstdMost)
 }

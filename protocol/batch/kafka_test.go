@@ -62,6 +62,7 @@ func dialects(t *testing.T, plain []byte) (all []payload) {
 	return append(append(all, blocksOfLZ4(plain)...),
 		payload{"named", Gzip, must(finish(&named, g, plain))},
 		payload{"raw", Snappy, s2.EncodeSnappy(nil, plain)},
+		//lint:ignore SA1019 a client may still send it
 		payload{"S2", Snappy, s2.EncodeBest(nil, plain)},
 		payload{"sums and size", LZ4, framed(t, plain, lz4.BlockChecksumOption(true), lz4.SizeOption(uint64(len(plain))))},
 		payload{"legacy", LZ4, framed(t, plain, lz4.LegacyOption(true))},
