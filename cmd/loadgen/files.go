@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"millrace/loadgen/result"
 	"millrace/loadgen/workload"
@@ -57,7 +59,9 @@ func flagProblem(cmd *cobra.Command, err error) error {
 		return err
 	}
 	var number *strconv.NumError
-	why, kind := wrong.Unwrap().Error(), cmd.Flag(name[1]).Value.Type()
+	flag := cmd.Flag(name[1]).Value
+	err = causeOf(flag, wrong.GetValue(), wrong.Unwrap())
+	why, kind := err.Error(), flag.Type()
 	switch {
 	case errors.Is(err, strconv.ErrRange):
 		why = "that is too large"
@@ -75,4 +79,23 @@ func flagProblem(cmd *cobra.Command, err error) error {
 		why = "want name=value"
 	}
 	return misused("loadgen: --%s %q: %s", name[1], wrong.GetValue(), strings.TrimPrefix(why, "loadgen: "))
+}
+
+// causeOf is why a flag did not take a value. The flags of pflag keep that to themselves, so it is read again.
+func causeOf(flag interface{ Type() string }, value string, said error) (cause error) {
+	switch flag.(type) {
+	case optionValue, overrideValue, *parsed:
+		return said
+	}
+	switch flag.Type() {
+	case "int":
+		_, cause = strconv.ParseInt(value, 0, 0)
+	case "float64":
+		_, cause = strconv.ParseFloat(value, 64)
+	case "bool":
+		_, cause = strconv.ParseBool(value)
+	case "duration":
+		_, cause = time.ParseDuration(value)
+	}
+	return cmp.Or(cause, said)
 }

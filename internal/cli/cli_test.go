@@ -30,6 +30,7 @@ func TestWrongUse(t *testing.T) {
 		{"topic create", "NAME is missing"},
 		{"topic create a --bogus", "unknown flag: --bogus"},
 		{"topic create a -c novalue", `"novalue": want name=value`},
+		{"topic create a -p 9999999999", "want a number that is not that large"},
 		{"topic create a -p x", `--partitions "x": want a whole number`},
 		{"topic create a -p", "--partitions needs a value"},
 		{"topic create a --partition 3", "did you mean --partitions?"},

@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"math/big"
 	"slices"
 	"strconv"
 	"strings"
@@ -147,8 +148,11 @@ func FlagProblem(cmd *cobra.Command, err error) error {
 // wanted says what values a flag takes.
 func wanted(e *pflag.InvalidValueError) string {
 	kind := e.GetFlag().Value.Type()
+	// pflag's error does not say whether it was a number.
+	n, whole := new(big.Int).SetString(e.GetValue(), 0)
 	switch {
-	case errors.Is(e, strconv.ErrRange):
+	case errors.Is(e, strconv.ErrRange),
+		whole && (strings.HasPrefix(kind, "int") || strings.HasPrefix(kind, "uint") && n.Sign() > 0):
 		return "a number that is not that large"
 	case kind == "duration":
 		return "a time such as 500ms, 30s or 2m"
