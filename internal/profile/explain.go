@@ -30,7 +30,7 @@ func (p *Profile) Refusal(err error) string {
 	failed := errors.Is(err, kerr.SaslAuthenticationFailed)
 	switch {
 	case p.sasl == nil:
-	case failed && p.settings["sasl"] == "oauthbearer", strings.Contains(err.Error(), "data in oauth response"):
+	case failed && p.settings["sasl"] == "oauthbearer":
 		return "the token was refused: it has expired, or its issuer, audience or key is not the broker's " +
 			"(SASL_AUTHENTICATION_FAILED)"
 	case failed:

@@ -9,13 +9,13 @@
   </properties>
   <dependencies>
     <dependency>
-      <groupId>org.apache.flink</groupId><artifactId>flink-streaming-java</artifactId><version>2.4.0</version>
+      <groupId>org.apache.flink</groupId><artifactId>flink-streaming-java</artifactId><version>2.3.0</version>
     </dependency>
     <dependency>
-      <groupId>org.apache.flink</groupId><artifactId>flink-clients</artifactId><version>2.4.0</version>
+      <groupId>org.apache.flink</groupId><artifactId>flink-clients</artifactId><version>2.3.0</version>
     </dependency>
     <dependency>
-      <groupId>org.apache.flink</groupId><artifactId>flink-connector-base</artifactId><version>2.4.0</version>
+      <groupId>org.apache.flink</groupId><artifactId>flink-connector-base</artifactId><version>2.3.0</version>
     </dependency>
     <dependency>
       <groupId>org.apache.flink</groupId><artifactId>flink-connector-kafka</artifactId><version>5.0.0-2.2</version>

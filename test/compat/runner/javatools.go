@@ -348,7 +348,7 @@ var decoded = []struct {
 	{"aborted transactions", "transactions", "*", ".txnindex", "",
 		[]string{`firstOffset: \d+ .* lastStableOffset: \d+`}},
 	{"states of transactions", "transactions", "__transaction_state", ".log", "--transaction-log-decoder",
-		[]string{`"transactionalId":`, `"transactionStatus":4`}},
+		[]string{`"transactionalId":`, `"transactionStatus":"CompleteCommit"`}},
 	{"states of share groups", "share-crash", "__share_group_state", ".log", "--share-group-state-decoder",
 		[]string{`"stateBatches":\[\{"firstOffset":`}},
 }
