@@ -173,7 +173,8 @@ func load(t testing.TB, p *Process) (acked map[string]place, stopped func()) {
 			}
 			c.CloseAllowingRebalance()
 		})
-		reader := client(t, p, kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g"))
+		// Else it tries for over a minute to leave its group at a broker that is gone.
+		reader := client(t, p, kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g"), kgo.RetryTimeout(time.Second))
 		wg.Go(func() {
 			for ctx.Err() == nil {
 				reader.PollFetches(ctx)
