@@ -257,7 +257,6 @@ func engineSource(t *testing.T) string {
 func TestEveryTopicValueIsUsed(t *testing.T) {
 	source, typ := engineSource(t), reflect.TypeFor[configdef.TopicConfig]()
 	for f := range typ.Fields() {
-		f := f
 		if f.IsExported() && !regexp.MustCompile(`\.`+f.Name+`\b`).MatchString(source) {
 			t.Errorf("nobody reads %s", f.Name)
 		}

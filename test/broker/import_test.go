@@ -24,7 +24,7 @@ import (
 	"millrace/test/traffic"
 )
 
-// jars are Apache Kafka's where they were resolved before (make kafka-jars, make compat);
+// jars are Apache Kafka's where they were resolved before (make kafka-jars, make diff-kafka);
 // nil elsewhere.
 func jars(t *testing.T) *kafka.Jars {
 	for _, cache := range []string{".cache", ".cache/compat"} {
