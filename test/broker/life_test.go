@@ -48,10 +48,11 @@ func client(t testing.TB, p *Process, opts ...kgo.Opt) *kgo.Client {
 	return dialled(t, p.Addr, append([]kgo.Opt{kgo.AllowAutoTopicCreation()}, opts...)...)
 }
 
-// dialled is a client of any broker.
+// dialled is a client of any broker. It ends with the test's context: a member would else spend half a minute on
+// leaving its group, where the broker was started later and is so ended first.
 func dialled(t testing.TB, addr string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr)}, opts...)...)
+	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr), kgo.WithContext(t.Context())}, opts...)...)
 	must(t, err)
 	t.Cleanup(c.Close)
 	return c

@@ -47,12 +47,14 @@ func byName() kgo.Opt {
 
 func startGroups(h *checker.History, addr string, places []checker.Place) *groups {
 	g := &groups{h: h, places: places, simple: traffic.Dial(addr, byName())}
-	g.member = traffic.Dial(addr, byName(), kgo.ConsumerGroup(memberGroup), kgo.ConsumeTopics(traffic.Names(places)...),
+	ctx, cancel := context.WithCancel(context.Background())
+	g.cancel = cancel
+	// With the context it does not try to leave its group at the end, when the broker is gone already.
+	g.member = traffic.Dial(addr, byName(), kgo.WithContext(ctx),
+		kgo.ConsumerGroup(memberGroup), kgo.ConsumeTopics(traffic.Names(places)...),
 		kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.SessionTimeout(6*time.Second), kgo.HeartbeatInterval(500*time.Millisecond),
 		kgo.FetchMaxWait(200*time.Millisecond))
-	ctx, cancel := context.WithCancel(context.Background())
-	g.cancel = cancel
 	g.wait.Go(func() { g.runSimple(ctx) })
 	g.wait.Go(func() { g.runMember(ctx) })
 	return g
