@@ -42,7 +42,8 @@ type App struct {
 	in      io.Reader
 	out     io.Writer
 	cl      *kgo.Client
-	profile *profile.Profile // nil until something connects
+	abandon context.CancelFunc // ends all that cl waits for
+	profile *profile.Profile   // nil until something connects
 	http    *http.Client
 }
 
@@ -68,11 +69,15 @@ func (a *App) Verb(cmd *cobra.Command, run func(ctx context.Context, args []stri
 	})
 }
 
+// close ends the client. A member leaves its group first, for which a broker that hangs gets no more than --timeout.
 func (a *App) close() {
-	if a.cl != nil {
-		a.cl.Close()
-		a.cl = nil
+	if a.cl == nil {
+		return
 	}
+	defer time.AfterFunc(a.timeout, a.abandon).Stop()
+	a.cl.Close()
+	a.abandon()
+	a.cl = nil
 }
 
 // client connects at the first call.
@@ -121,18 +126,20 @@ func (a *App) connect(ctx context.Context, opts ...kgo.Opt) error {
 	if a.embedded != nil {
 		opts = append(opts, a.embedded.Client...)
 	}
-	cl, err := kgo.NewClient(opts...)
+	life, abandon := context.WithCancel(context.Background()) // not ctx: a member leaves after an interrupt
+	cl, err := kgo.NewClient(append(opts, kgo.WithContext(life))...)
 	if err != nil {
+		abandon()
 		return Usage("%w", err)
 	}
+	a.cl, a.abandon = cl, abandon
 	if err := a.ping(ctx, cl); err != nil {
-		cl.Close()
+		a.close()
 		if a.silent {
 			return err
 		}
 		return unreachable(a.profile, err)
 	}
-	a.cl = cl
 	return nil
 }
 

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -215,6 +217,33 @@ func TestConsumeCommitsOnlyWhatItPrints(t *testing.T) {
 	if _, out, errs := p.cli(t, "", consume...); all+out != "one,two," {
 		t.Errorf("%q, then %q %s", all, out, errs)
 	}
+}
+
+// A reader that is interrupted leaves its group, and waits for that no longer than for anything else.
+func TestInterruptedReaderLeavesOrGivesUp(t *testing.T) {
+	t.Parallel()
+	p := Start(t, "", small...)
+	p.cli(t, "", "topic", "create", "a")
+	inState := func(state string) bool {
+		_, out, _ := p.cli(t, "", "group", "list")
+		return strings.Contains(out, state)
+	}
+	interrupt := func(timeout string, before func()) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		cmd := exec.CommandContext(ctx, Binary(t), "topic", "consume", "a", "-g", "reader", "--brokers", p.Addr,
+			"--timeout", timeout)
+		must(t, cmd.Start())
+		await(t, "a member", func() bool { return inState("Stable") })
+		before()
+		must(t, cmd.Process.Signal(os.Interrupt))
+		defer time.AfterFunc(9*time.Second, cancel).Stop() // the library waits 10 s for each try
+		must(t, cmd.Wait())
+	}
+	if interrupt("1m", func() {}); !inState("Empty") {
+		t.Error("it has not left")
+	}
+	interrupt("3s", func() { must(t, syscall.Kill(p.Pid(), syscall.SIGSTOP)) })
 }
 
 // A member names itself, and its leader assigns what it likes.
