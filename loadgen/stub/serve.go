@@ -59,8 +59,8 @@ func (x *session) serve() {
 		if err != nil {
 			return
 		}
-		if d := x.n.stub.stalled(); d > 0 {
-			time.Sleep(d)
+		if !x.sitOut() {
+			return
 		}
 		have += n
 		used, ok := x.frames(x.in[:have])
@@ -204,13 +204,29 @@ func (x *session) read(body []byte) bool {
 		case <-timer.C:
 		}
 		timer.Stop()
+		if x.n.dead.Load() || !x.sitOut() {
+			return false
+		}
+		q.Rewind()
+	}
+}
+
+// sitOut waits for the end of a stall, if there is one. False: the broker was killed meanwhile.
+func (x *session) sitOut() bool {
+	d := x.n.stub.stalled()
+	if d <= 0 {
+		return true
+	}
+	for over := time.After(d); ; {
+		woken := x.n.stub.growth() // before the look, so that no Kill is missed
 		if x.n.dead.Load() {
 			return false
 		}
-		if d := x.n.stub.stalled(); d > 0 {
-			time.Sleep(d)
+		select {
+		case <-over:
+			return true
+		case <-woken:
 		}
-		q.Rewind()
 	}
 }
 

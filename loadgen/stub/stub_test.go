@@ -3,6 +3,8 @@ package stub
 import (
 	"context"
 	"fmt"
+	"net"
+	"runtime"
 	"testing"
 	"time"
 
@@ -65,6 +67,29 @@ func TestKeepIsBounded(t *testing.T) {
 	}
 	if b, _, _, code := p.read(nil, p.start+1, 1); code != protocol.None || len(b) == 0 {
 		t.Errorf("%d bytes, %v", len(b), code)
+	}
+}
+
+func TestCloseEndsAStall(t *testing.T) {
+	s := ForTest(t, Options{})
+	s.HoldAt(0, time.Hour)
+	c, err := net.Dial("tcp", s.Addr(0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Write([]byte{0}); err != nil {
+		t.Fatal(err)
+	}
+	for !s.held.Load() {
+		runtime.Gosched()
+	}
+	closed := make(chan struct{})
+	go func() { s.Close(); close(closed) }()
+	select {
+	case <-closed:
+	case <-time.After(time.Minute):
+		panic("Close sits the stall out") // the test's cleanup would, too
 	}
 }
 
