@@ -168,7 +168,8 @@ func (c *Core) appendPart(s *produceSub, p *producePart) segment.Admission {
 	}
 	bulk.Prefetch(part)
 	c.shard.Expect(part.Log)
-	if p.code = c.mayAppend(part, s.task.acks); p.code != protocol.None {
+	if code := c.mayAppend(part, s.task.acks); code != protocol.None {
+		p.refuse(part, code)
 		c.stats.FailedProduce++
 		c.refused(part, p.records, p.code)
 		return segment.Admitted

@@ -62,10 +62,11 @@ type producePart struct {
 	commit   commitWait // acks=all
 }
 
-// refuse has a batch refused. Of bad records Kafka says where the log begins, of bad batches it does not.
+// refuse has a batch refused. Of bad records and of too few replicas Kafka says where the log begins,
+// of bad batches it does not.
 func (p *producePart) refuse(part *partition, code protocol.Code) {
 	p.code = code
-	if code == protocol.InvalidRecord || code == protocol.InvalidTimestamp {
+	if code == protocol.InvalidRecord || code == protocol.InvalidTimestamp || code == protocol.NotEnoughReplicas {
 		p.logStart = part.Log.Marks().Start
 	}
 }

@@ -39,6 +39,30 @@ func TestDeleteRecordsBesideASilentFollower(t *testing.T) {
 	expect(30, 60_000, 30, protocol.None)
 }
 
+// Kafka tells where the log begins with this refusal, too.
+func TestTooFewReplicasTellTheLogStart(t *testing.T) {
+	c := planTrio(t)
+	c.Settings["min.insync.replicas"] = "3"
+	c.start().do("topic create plain -p 1 -r 3")
+	m, err := c.Nodes[0].Metadata()
+	must(t, err)
+	leader := c.Nodes[m.Topics[0].Partitions[0].Leader-1]
+	newCluster(t, leader.Addr).produce("plain", 0, 100, 100)
+	c.do("topic trim-prefix plain -o 16")
+	_, err = c.Nodes[leader.ID%3].Stop(readyWait)
+	must(t, err)
+	var got kmsg.ProduceResponseTopicPartition
+	await(t, "a refusal", func() bool {
+		resp, err := brokers.Ask[*kmsg.ProduceResponse](leader, produceOne("plain", 100))
+		must(t, err)
+		got = resp.Topics[0].Partitions[0]
+		return protocol.Code(got.ErrorCode) == protocol.NotEnoughReplicas
+	})
+	if got.LogStartOffset != 16 || got.BaseOffset != -1 {
+		t.Errorf("log start %d, base offset %d", got.LogStartOffset, got.BaseOffset)
+	}
+}
+
 // ledBy is a partition of the only topic.
 func (c trio) ledBy(n *brokers.Node) (partition int32) {
 	await(c.t, "a partition that it leads", func() bool {
