@@ -25,6 +25,8 @@ ARCHS ?= amd64 arm64
 ARGS ?=
 # Packages under test at the same time: they start brokers, and the brokers share the machine.
 JOBS ?= 2
+# Begun first, so that it does not run alone at the end.
+LONGEST := ./test/broker
 # make chaos: the fault (kill, power, eio, enospc, recreate, storm, large), how often, and the engine
 # (uring, epoll, both in alternation). make soak: for how many minutes.
 F ?= kill
@@ -61,7 +63,7 @@ test: build ## format, vet, house rules, unit tests, simulation, commands of the
 	@bad=$$(gofmt -l $$(git ls-files '*.go' 2>/dev/null || find . -name '*.go')); \
 		if [ -n "$$bad" ]; then echo "gofmt -w these:"; echo "$$bad"; exit 1; fi
 	go vet ./...
-	go test -count=1 -p $(JOBS) -timeout 9m ./...
+	go test -count=1 -p $(JOBS) -timeout 9m $(LONGEST) ./...
 	NOBUILD=1 ./test/compat/run.sh -only franz-go,sarama,kafka-go
 
 .PHONY: kafka-jars
