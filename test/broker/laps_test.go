@@ -73,10 +73,10 @@ func TestJournalsOfManyCoresKeepTheirBound(t *testing.T) {
 	for sent*size < 2*bound {
 		must(t, c.ProduceSync(ctx, next(size), next(size), next(size), next(size)).FirstErr())
 	}
-	files, _ := filepath.Glob(filepath.Join(p.Dir, "journal", "*"))
+	files, _ := filepath.Glob(filepath.Join(p.Dir, "journal", "*.journal"))
 	total := int64(0)
 	for _, name := range files {
-		if info, err := os.Stat(name); err == nil && info.Name() != "reserve" {
+		if info, err := os.Stat(name); err == nil {
 			total += info.Size()
 		}
 	}
