@@ -21,6 +21,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Build makes the broker's program in dir from this module's tree, with build tags.
@@ -206,6 +208,15 @@ func (p *Process) Alive() bool {
 
 // Signal sends a signal.
 func (p *Process) Signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
+
+// Freeze is SIGSTOP, and waits until all threads have stopped. One thread is told and stops the others when it gets a
+// processor: on a busy machine they answer requests until then.
+func (p *Process) Freeze() error {
+	if err := p.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+		return err
+	}
+	return unix.Waitid(unix.P_PID, p.Pid(), new(unix.Siginfo), unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil)
+}
 
 // Kill is kill -9; it waits for the end. Of none that was started it does nothing.
 func (p *Process) Kill() {

@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -243,7 +242,7 @@ func TestInterruptedReaderLeavesOrGivesUp(t *testing.T) {
 	if interrupt("1m", func() {}); !inState("Empty") {
 		t.Error("it has not left")
 	}
-	interrupt("3s", func() { must(t, syscall.Kill(p.Pid(), syscall.SIGSTOP)) })
+	interrupt("3s", func() { must(t, p.Freeze()) })
 }
 
 // A member names itself, and its leader assigns what it likes.

@@ -149,7 +149,7 @@ func TestDamagedReplicaMovesBeforeItIsMended(t *testing.T) {
 	}
 	await(t, "the preferred leader", func() bool { return damaged.Prefer() == nil && leads(damaged) })
 
-	other.Signal(syscall.SIGSTOP)
+	must(t, other.Freeze())
 	await(t, "its giving way", func() bool {
 		req := waitingFetch("plain", part)
 		req.MaxWaitMillis = 0

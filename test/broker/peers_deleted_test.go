@@ -32,7 +32,7 @@ func TestDeleteRecordsBesideASilentFollower(t *testing.T) {
 		}
 	}
 	expect(16, 60_000, 16, protocol.None)
-	follower.Signal(syscall.SIGSTOP)
+	must(t, follower.Freeze())
 	expect(30, 1500, 16, protocol.RequestTimedOut)
 	expect(3, 60_000, 16, protocol.None)
 	follower.Signal(syscall.SIGCONT)
