@@ -24,7 +24,9 @@ ARCHS ?= amd64 arm64
 # Arguments of `make run`, say ARGS="--data /tmp/x --cores 1".
 ARGS ?=
 # Packages under test at the same time: they start brokers, and the brokers share the machine.
-JOBS ?= 2
+# Many tests wait for a timeout, so in make test two packages leave two processors idle for a third of the time.
+test: JOBS ?= 3
+test-stalled race cover: JOBS ?= 2
 # Begun first, so that it does not run alone at the end.
 LONGEST := ./test/broker
 # make chaos: the fault (kill, power, eio, enospc, recreate, storm, large), how often, and the engine
@@ -59,8 +61,6 @@ run: build ## build and start the broker: Kafka on 127.0.0.1:9092, admin on 127.
 cluster: build ## start three brokers on this machine, and say how to use, kill and restart them
 	@go run ./bench/cluster up
 
-# Many of its tests wait for a timeout, so two packages leave two processors idle for a third of the time.
-test: JOBS = 3
 test: build ## format, vet, house rules, unit tests, simulation, commands of the pages, real Go clients
 	@bad=$$(gofmt -l $$(git ls-files '*.go' 2>/dev/null || find . -name '*.go')); \
 		if [ -n "$$bad" ]; then echo "gofmt -w these:"; echo "$$bad"; exit 1; fi
