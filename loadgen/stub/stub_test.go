@@ -71,7 +71,10 @@ func TestKeepIsBounded(t *testing.T) {
 }
 
 func TestCloseEndsAStall(t *testing.T) {
-	s := ForTest(t, Options{})
+	s, err := Start(Options{}) // not ForTest: where this fails, its cleanup would hang
+	if err != nil {
+		t.Fatal(err)
+	}
 	s.HoldAt(0, time.Hour)
 	c, err := net.Dial("tcp", s.Addr(0))
 	if err != nil {
@@ -89,7 +92,7 @@ func TestCloseEndsAStall(t *testing.T) {
 	select {
 	case <-closed:
 	case <-time.After(time.Minute):
-		panic("Close sits the stall out") // the test's cleanup would, too
+		t.Fatal("Close sits the stall out")
 	}
 }
 

@@ -96,9 +96,7 @@ func (c trio) inSync() (n int) {
 func TestLeaderWhoseSegmentsHangGivesWay(t *testing.T) {
 	c := planTrio(t).start()
 	c.do("topic create plain -p 1 -r 3")
-	m, err := c.Nodes[0].Metadata()
-	must(t, err)
-	leader := c.Nodes[m.Topics[0].Partitions[0].Leader-1]
+	leader := c.firstLeader()
 	dir := filepath.Join(leader.Data, "log", "plain-0")
 	must(t, os.MkdirAll(dir, 0o700))
 	must(t, syscall.Mkfifo(filepath.Join(dir, "partition.metadata"), 0o600))

@@ -44,12 +44,10 @@ func TestTooFewReplicasTellTheLogStart(t *testing.T) {
 	c := planTrio(t)
 	c.Settings["min.insync.replicas"] = "3"
 	c.start().do("topic create plain -p 1 -r 3")
-	m, err := c.Nodes[0].Metadata()
-	must(t, err)
-	leader := c.Nodes[m.Topics[0].Partitions[0].Leader-1]
+	leader := c.firstLeader()
 	newCluster(t, leader.Addr).produce("plain", 0, 100, 100)
 	c.do("topic trim-prefix plain -o 16")
-	_, err = c.Nodes[leader.ID%3].Stop(readyWait)
+	_, err := c.Nodes[leader.ID%3].Stop(readyWait)
 	must(t, err)
 	var got kmsg.ProduceResponseTopicPartition
 	await(t, "a refusal", func() bool {
@@ -61,6 +59,13 @@ func TestTooFewReplicasTellTheLogStart(t *testing.T) {
 	if got.LogStartOffset != 16 || got.BaseOffset != -1 {
 		t.Errorf("log start %d, base offset %d", got.LogStartOffset, got.BaseOffset)
 	}
+}
+
+// firstLeader leads the first partition that is listed of the only topic.
+func (c trio) firstLeader() *brokers.Node {
+	m, err := c.Nodes[0].Metadata()
+	must(c.t, err)
+	return c.Nodes[m.Topics[0].Partitions[0].Leader-1]
 }
 
 // ledBy is a partition of the only topic.
