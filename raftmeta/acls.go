@@ -2,6 +2,7 @@ package raftmeta
 
 import (
 	"fmt"
+	"slices"
 
 	"millrace/protocol"
 	"millrace/raftmeta/acl"
@@ -29,19 +30,15 @@ func (c CreateACLs) apply(b *builder) Outcome {
 
 func (c DeleteACLs) apply(b *builder) Outcome {
 	out := Outcome{Items: make([]Item, len(c.Filters))}
-	var all []acl.Binding
-	for _, f := range c.Filters {
-		selected := b.m.acls.Select(f)
-		if len(all)+len(selected) > MaxACLChanges {
-			why := fmt.Sprintf("Cannot remove more than %d acls in a single delete operation.", MaxACLChanges)
-			for i := range out.Items {
-				out.Items[i] = Item{Code: protocol.InvalidRequest, Message: why}
-			}
-			return Outcome{Items: out.Items}
+	selected, ok := b.m.acls.SelectEach(c.Filters, MaxACLChanges)
+	if !ok {
+		why := fmt.Sprintf("Cannot remove more than %d acls in a single delete operation.", MaxACLChanges)
+		for i := range out.Items {
+			out.Items[i] = Item{Code: protocol.InvalidRequest, Message: why}
 		}
-		out.Removed, all = append(out.Removed, selected), append(all, selected...)
+		return out
 	}
-	b.m.acls = b.m.acls.Without(all)
+	out.Removed, b.m.acls = selected, b.m.acls.Without(slices.Concat(selected...))
 	return out
 }
 

@@ -2,6 +2,7 @@ package acl
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 )
 
@@ -144,4 +145,15 @@ func byEntry(a, b Entry) int {
 func byBinding(a, b Binding) int {
 	return cmp.Or(cmp.Compare(a.Type, b.Type), strings.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind),
 		byEntry(a.Entry, b.Entry))
+}
+
+// ofPrincipal is the part of sorted entries that names a principal.
+func ofPrincipal(sorted []Entry, who string) []Entry {
+	from, _ := slices.BinarySearchFunc(sorted, who,
+		func(e Entry, who string) int { return strings.Compare(e.Principal, who) })
+	to := from
+	for to < len(sorted) && sorted[to].Principal == who {
+		to++
+	}
+	return sorted[from:to]
 }

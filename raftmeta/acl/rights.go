@@ -68,10 +68,8 @@ func (r *Rights) read(v verdict, entries []Entry) verdict {
 	}
 	v.found = true
 	for _, who := range [...]string{r.principal, Everyone} {
-		i, _ := slices.BinarySearchFunc(entries, who,
-			func(e Entry, who string) int { return strings.Compare(e.Principal, who) })
-		for ; i < len(entries) && entries[i].Principal == who; i++ {
-			e, ops := &entries[i], everything
+		for _, e := range ofPrincipal(entries, who) {
+			ops := everything
 			if e.Operation != All {
 				ops = 1 << e.Operation
 			}

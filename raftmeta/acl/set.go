@@ -138,33 +138,3 @@ func (n *node) wildcard() []Entry {
 	}
 	return nil
 }
-
-// Select lists the ACLs that a Known filter selects, sorted by type, name, pattern type and entry.
-func (s *Set) Select(f Filter) (list []Binding) {
-	for t := Topic; t <= User; t++ {
-		if f.Type == AnyResource || f.Type == t {
-			list = s.trees[t].collect(list, t, &f)
-		}
-	}
-	return list
-}
-
-func (n *node) collect(list []Binding, t ResourceType, f *Filter) []Binding {
-	if n == nil || !f.AnyName && !n.begins(f.Name) && !n.begins(Wildcard) {
-		return list
-	}
-	for p := (Pattern{t, n.name, Literal}); p.Kind <= Prefixed; p.Kind++ {
-		if !f.takesPattern(p) {
-			continue
-		}
-		for _, e := range *n.entries(p.Kind) {
-			if f.takesEntry(e) {
-				list = append(list, Binding{p, e})
-			}
-		}
-	}
-	for _, c := range n.children {
-		list = c.collect(list, t, f)
-	}
-	return list
-}
