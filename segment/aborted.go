@@ -56,32 +56,45 @@ type abortSearch struct {
 
 // abortsRead is what the job answers that reads a .txnindex.
 type abortsRead struct {
-	found beside.Aborts
-	rule  string // why it was made anew, ""
-	err   error
+	found   beside.Aborts
+	earlier *beside.Aborts // what readers of earlier segments need of them, if the search is such a one's
+	rule    string         // why it was made anew, ""
+	err     error
 }
 
 // searchAborts goes on as far as memory tells, and then has a job read the next file.
 func (rd *reader) searchAborts(a *abortSearch) {
 	for ; a.seg != nil; a.seg = a.log.after(a.seg) {
 		g, over, ok := a.seg, false, false
-		var loaded *beside.Aborts
-		if x := rd.segs[g]; x != nil && x.loaded != nil {
-			loaded = &x.loaded.Aborts
-		}
-		if a.result.Aborted, over, ok = g.side.Aborted(loaded, a.from, a.to, a.result.Aborted); over {
+		if a.result.Aborted, over, ok = g.side.Aborted(rd.abortsOf(g, a.to), a.from, a.to, a.result.Aborted); over {
 			break
 		}
 		if !ok {
-			files, read := rd.fs, g.sideReader()
+			files, read, base, earlier := rd.fs, g.sideReader(), g.base, a.to <= g.base
 			rd.readerJob(jobAborts, a, func() any {
-				found, rule, err := read.Aborts(files)
-				return abortsRead{found, rule, err}
+				var res abortsRead
+				if res.found, res.rule, res.err = read.Aborts(files); earlier {
+					res.earlier = res.found.ForEarlier(base)
+				}
+				return res
 			})
 			return
 		}
 	}
 	rd.results = append(rd.results, a.result)
+}
+
+// abortsOf is what memory has of a segment's .txnindex for a search that ends at an offset, or nil.
+func (rd *reader) abortsOf(g *seg, to int64) *beside.Aborts {
+	switch x := rd.segs[g]; {
+	case x == nil:
+	case x.earlier != nil && to <= g.base:
+		rd.tables.renew(x, rd.now)
+		return x.earlier
+	case x.loaded != nil:
+		return &x.loaded.Aborts
+	}
+	return nil
 }
 
 // abortsFound takes the job's answer.
@@ -109,6 +122,9 @@ func (rd *reader) abortsFound(a *abortSearch, res abortsRead) {
 	if x := rd.segs[g]; x != nil && x.loaded != nil { // for the next reading
 		x.loaded.Aborts = res.found
 		rd.tables.count(x)
+	}
+	if res.earlier != nil && !g.discarded() {
+		rd.tables.keepEarlier(rd.of(g), res.earlier, rd.now)
 	}
 	over, ok := false, false
 	if a.result.Aborted, over, ok = g.side.Aborted(&res.found, a.from, a.to, a.result.Aborted); over {

@@ -31,7 +31,8 @@ type tableCache struct {
 // segTables is its entry for one segment.
 type segTables struct {
 	loaded  *beside.Tables
-	counted int64 // bytes
+	earlier *beside.Aborts // for readers of earlier segments, which do not load its tables
+	counted int64          // bytes
 	used    clock.Instant
 	cached  list.Elem[segReads]
 }
@@ -46,9 +47,21 @@ func (c *tableCache) keep(x *segReads, t *beside.Tables, now clock.Instant) {
 	c.renew(x, now)
 }
 
+func (c *tableCache) keepEarlier(x *segReads, a *beside.Aborts, now clock.Instant) {
+	x.earlier = a
+	c.count(x)
+	c.renew(x, now)
+}
+
 // count is called when tables have changed.
 func (c *tableCache) count(x *segReads) {
-	n := x.loaded.Bytes()
+	n := int64(0)
+	if x.loaded != nil {
+		n += x.loaded.Bytes()
+	}
+	if x.earlier != nil {
+		n += x.earlier.Bytes()
+	}
 	c.bytes, x.counted = c.bytes+n-x.counted, n
 }
 

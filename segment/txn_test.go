@@ -43,16 +43,23 @@ func newTxnWorld(t *testing.T, seed uint64) *txnWorld {
 
 // add appends a batch of a transaction, or a marker.
 func (w *txnWorld) add() {
-	l := w.log(w.tp)
-	s := homeOf(l)
-	if s.Admit(8000) != Admitted {
+	if homeOf(w.log(w.tp)).Admit(8000) != Admitted {
 		return
 	}
-	var b batch.Builder
 	r := txnBatch{pid: w.rng.Int64N(6)}
-	var v batch.View
 	if r.ends = w.rng.IntN(5) == 0; r.ends {
 		r.kind = batch.Marker(w.rng.IntN(2))
+	}
+	w.write(r)
+}
+
+// write appends what r says, for which there is room.
+func (w *txnWorld) write(r txnBatch) {
+	l := w.log(w.tp)
+	s := homeOf(l)
+	var b batch.Builder
+	var v batch.View
+	if r.ends {
 		v = batch.EndTxn(&b, r.kind, r.pid, 0, 3, w.now.Wall)
 	} else {
 		b.Reset(batch.Options{Transactional: true, Idempotent: true, ProducerID: r.pid, BaseSequence: w.seqs[r.pid]})
@@ -300,6 +307,42 @@ func TestAbortSearchIsOvertaken(t *testing.T) {
 	got := w.await(s, id)
 	if w.take(s, got); len(want.Aborted) == 0 || !slices.Equal(got.Aborted, want.Aborted) {
 		t.Errorf("%v: %d aborted transactions, not %d", got.Code, len(got.Aborted), len(want.Aborted))
+	}
+	w.stop()
+}
+
+// While one transaction is open for long, readers have to ask every later segment. Its file is read for the first of
+// them alone.
+func TestAbortSearchesBehindALongTransaction(t *testing.T) {
+	w := newTxnWorld(t, 1)
+	const long = 6 // no producer of add
+	for i := range 1000 {
+		if (i == 0 || i == 900) && homeOf(w.log(w.tp)).Admit(8000) == Admitted {
+			w.write(txnBatch{pid: long, ends: i > 0, kind: batch.Abort})
+		}
+		w.add()
+		w.settle()
+	}
+	w.stop()
+	w.open()
+	l := w.log(w.tp)
+	s := homeOf(l)
+	files := 0
+	for _, b := range w.recs[:900] {
+		id := s.Read(l, b.base, l.marks.LastStable, 1, true)
+		for w.turn(); len(w.waiting) > 0; w.turn() {
+			for job := range s.rd.jobs.All {
+				if job.kind == jobAborts {
+					files++
+				}
+			}
+			w.perform(len(w.waiting))
+		}
+		res := w.await(s, id)
+		w.tells(b.base, w.take(s, res), res.Aborted)
+	}
+	if files < 10 || files > len(l.segs) {
+		t.Errorf("%d files are read for %d segments", files, len(l.segs))
 	}
 	w.stop()
 }

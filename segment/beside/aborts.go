@@ -39,6 +39,12 @@ type Aborts struct {
 	covers int64 // so many entries of the file
 }
 
+// ForEarlier is as good as x for readers of earlier segments, and as a rule has a few entries. base is that of its own.
+func (x *Aborts) ForEarlier(base int64) *Aborts { return &Aborts{x.list.Begun(base), x.covers} }
+
+// Bytes is what they take.
+func (x *Aborts) Bytes() int64 { return int64(len(x.list.Bytes())) }
+
 // Aborted appends the aborted transactions with batches in [from, to) whose markers are in this
 // segment. over: no later segment has one. False: read is needed, or a newer one.
 func (f *Files) Aborted(read *Aborts, from, to int64, dst []index.Abort) (_ []index.Abort, over, ok bool) {
@@ -50,26 +56,12 @@ func (f *Files) Aborted(read *Aborts, from, to int64, dst []index.Abort) (_ []in
 		if f.aborts.Entries() > 0 {
 			n = read.list.Behind(f.aborts.At(0).Last)
 		}
-		if dst, over = within(&read.list, n, from, to, dst); over {
+		if dst, over = read.list.Within(n, from, to, dst); over {
 			return dst, true, true
 		}
 	}
-	dst, over = within(&f.aborts, f.aborts.Entries(), from, to, dst)
+	dst, over = f.aborts.Within(f.aborts.Entries(), from, to, dst)
 	return dst, over, true
-}
-
-// within looks at the first n entries.
-func within(x *index.Aborts, n int, from, to int64, dst []index.Abort) (_ []index.Abort, over bool) {
-	for i := x.Behind(from); i < n; i++ {
-		a := x.At(i)
-		if a.First < to {
-			dst = append(dst, a)
-		}
-		if a.Stable >= to && a.Stable != a.First { // so earlier versions said that they did not know
-			return dst, true
-		}
-	}
-	return dst, false
 }
 
 // errAbortsLost says that nobody can tell which batches of a segment were aborted.

@@ -16,11 +16,11 @@ type Tables struct {
 
 // Bytes is what they take.
 func (t *Tables) Bytes() int64 {
-	n := len(t.offsets) + t.sums.Bytes() + len(t.Aborts.list.Bytes())
+	n := len(t.offsets) + t.sums.Bytes()
 	if t.times != nil {
 		n += cap(t.times.upTo.Bytes())
 	}
-	return int64(n)
+	return int64(n) + t.Aborts.Bytes()
 }
 
 // Extend adds what Files.Written has returned since they began to be loaded.
