@@ -18,7 +18,8 @@ import (
 //  2. A's storage writes the log's bytes, and finds a moment without a checkpoint (segment/move.go).
 //  3. A has all cores close it: H begins no request on it any more (move_wait.go), and tells A
 //     when the ones that it had begun are answered.
-//  4. A freezes it: nothing is appended, fetches wait. Storage makes it durable as B's.
+//  4. A freezes it, once its share groups rest (share_move.go): nothing is appended, fetches wait. Storage makes it
+//     durable as B's.
 //  5. A forgets it and sends it to B, which takes it in and has all cores open it: H sends
 //     what waited to B, fetches that waited on A are planned anew.
 //
@@ -58,10 +59,13 @@ type moveOut struct {
 	done   func(c *Core, err error)
 }
 
-// moveCounts are figures that go with a partition, and what its replica knows of itself and of the others.
-type moveCounts struct {
+// carried is what goes with a partition besides its log: figures, what its replica knows of itself and of the others,
+// and what share groups have in flight under a leader epoch.
+type carried struct {
 	messagesIn uint64
 	replica    replica.Carried
+	shares     []*sharePart
+	epoch      int32
 }
 
 // requestMove begins a move; on core 0. done runs there when it is over.
@@ -164,7 +168,7 @@ func (c *Core) moveStep() {
 			out.closed = 0
 			c.moveBy(out.number, closedPatience)
 			c.closeEverywhere(out)
-		case out.closed == c.cores() && !out.frozen:
+		case out.closed == c.cores() && !out.frozen && out.part.sharesRest():
 			out.frozen, out.part.frozen = true, true
 			c.replicas.Pause(&out.part.Replica, false)
 			c.shard.FreezeMove()
@@ -209,7 +213,9 @@ func (c *Core) callOff() bool {
 	}
 	c.changed.moving--
 	c.moves.out = nil
-	out.part.frozen = false
+	if out.part.frozen = false; out.frozen {
+		c.eachShare(out.part, (*sharePart).arm)
+	}
 	if co := c.coordinatorOf(out.part); co != nil {
 		co.Resume(out.part.tp.Partition)
 	}
@@ -236,25 +242,25 @@ func (c *Core) handOver(out *moveOut) {
 	handoff := c.shard.TakeMoved()
 	c.moves.out = nil
 	part.gone, part.frozen = true, false
-	c.endShares(part)
+	shares := c.carryShares(part)
 	part.topic.parts[part.tp.Partition].part = nil
 	t := &c.topics
 	t.parts[part.Log.User] = nil
 	t.free = append(t.free, part.Log.User)
-	counts := moveCounts{part.messagesIn, part.Carry()}
+	with := carried{part.messagesIn, part.Carry(), shares, part.epoch}
 	c.reads.wake(c, part)
 	if co != nil {
 		co.Leave(part.tp.Partition, false)
 	}
 	c.call(out.to, func(on *Core) { // last: it may be this one
-		on.acceptPartition(handoff, counts, func(on *Core) { on.call(from, func(c *Core) { done(c, nil) }) })
+		on.acceptPartition(handoff, with, func(on *Core) { on.call(from, func(c *Core) { done(c, nil) }) })
 	})
 }
 
 // acceptPartition makes a partition this core's.
-func (c *Core) acceptPartition(handoff *segment.Handoff, counts moveCounts, done func(on *Core)) {
+func (c *Core) acceptPartition(handoff *segment.Handoff, with carried, done func(on *Core)) {
 	if !c.shard.MayImport() {
-		c.timers.after(c.now.Mono+importPause, func(c *Core) { c.acceptPartition(handoff, counts, done) })
+		c.timers.after(c.now.Mono+importPause, func(c *Core) { c.acceptPartition(handoff, with, done) })
 		return
 	}
 	top := c.topics.byID[handoff.TP.Topic]
@@ -264,11 +270,13 @@ func (c *Core) acceptPartition(handoff *segment.Handoff, counts moveCounts, done
 		lc := logConfig(top.meta.Name, top.cfg)
 		c.shard.Import(handoff, lc)
 		p := c.newPartition(top, handoff.TP, lc)
-		p.messagesIn = counts.messagesIn
-		p.Arrive(counts.replica)
+		p.messagesIn = with.messagesIn
+		p.Arrive(with.replica)
 		own := &top.parts[handoff.TP.Partition]
 		own.core, own.part, own.migrating = c.id, p, true
-		c.assign(p)
+		if c.assign(p); p.epoch == with.epoch {
+			c.acceptShares(p, with.shares)
+		}
 		c.log.Debug("a partition came from another core", slog.String("topic", top.meta.Name),
 			slog.Int("partition", int(handoff.TP.Partition)), slog.Int("core", c.id))
 	}

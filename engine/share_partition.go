@@ -27,6 +27,7 @@ type sharePart struct {
 	epoch   int32            // of the state
 	loading []func(c *Core, code protocol.Code)
 	reading bool          // records come from the disk: other members wait
+	writing int           // writes of its state that are on their way
 	size    int           // bytes of a record, as last read
 	waits   []shareWait   // who has waited longest first
 	offered heap.Slot     // of the timer that ends an offer
@@ -193,6 +194,7 @@ func (s *sharePart) loaded(c *Core, code protocol.Code) {
 	}
 	waited := s.loading
 	s.loading = nil
+	s.rests(c)
 	if code != protocol.None {
 		s.end(c)
 	}
@@ -214,7 +216,7 @@ func (s *sharePart) end(c *Core) {
 	s.wake(c)
 }
 
-// endShares is for a partition that is gone, or another core's.
+// endShares is for a partition that is gone, or another leader's.
 func (c *Core) endShares(p *partition) { c.eachShare(p, (*sharePart).end) }
 
 // eachShare calls fn for the groups that read a partition.
@@ -282,7 +284,10 @@ func (s *sharePart) store(c *Core, w *share.Write, then func(c *Core, code proto
 		then(c, protocol.None)
 		return
 	}
+	s.writing++
 	s.writeUntil(c, w, c.now.Mono.Add(writeTriesFor), func(c *Core, code protocol.Code) {
+		s.writing--
+		s.rests(c)
 		if s.gone { // who leads now may have read the state before
 			then(c, protocol.NotLeaderOrFollower)
 			return
@@ -347,7 +352,9 @@ func (s *sharePart) arm(c *Core) {
 		if s.wakes != next || s.gone {
 			return
 		}
-		s.wakes = clock.Never
+		if s.wakes = clock.Never; s.part.frozen { // it is set again where the move ends
+			return
+		}
 		w := s.rules.Expire(c.now.Mono, s.limits(c))
 		s.store(c, w, func(*Core, protocol.Code) {})
 		if w != nil {

@@ -109,9 +109,7 @@ type brokerRun struct {
 	moves     *rand.Rand  // chance of moves between cores; nil: there are none
 	little    *rand.Rand  // chance of what little memory brings; nil: cores have enough
 
-	movedAt map[protocol.TopicPartition]clock.Instant // when a partition's last move ended; Never: it has not
-	sentOff map[protocol.TopicPartition]bool          // to another directory: they may move at any time
-	reached map[string]int                            // failpoints, in this life
+	reached map[string]int // failpoints, in this life
 }
 
 // dataTopic is a topic whose records are followed. It is never deleted.
@@ -320,8 +318,7 @@ func (b *brokerRun) config() engine.Config {
 func (b *brokerRun) open() {
 	cut := b.rng.IntN(4) == 0
 	for {
-		b.movedAt, b.reached = map[protocol.TopicPartition]clock.Instant{}, map[string]int{}
-		b.sentOff = map[protocol.TopicPartition]bool{}
+		b.reached = map[string]int{}
 		b.cfg = b.config()
 		b.lfd = b.w.Net.Listen()
 		b.quorum = &quorum{b: b, now: true}

@@ -70,7 +70,6 @@ func (r *simRelocator) send() {
 	topics, roots := b.image.Topics(), append([]string{dataDir}, b.also...)
 	t := topics[b.moves.IntN(len(topics))]
 	index := int32(b.moves.IntN(len(t.Partitions)))
-	b.sentOff[protocol.TopicPartition{Topic: t.ID, Partition: index}] = true
 	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
 	req.SetVersion(2)
 	req.Dirs = []kmsg.AlterReplicaLogDirsRequestDir{{Dir: path.Join(roots[b.moves.IntN(len(roots))], "log"),

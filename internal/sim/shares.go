@@ -131,11 +131,9 @@ func (p *sharedPart) String() string {
 	return p.ledger.String()
 }
 
-// locked says whether nobody else can have got the records. Locks end with a stop, and when their partition
-// goes to another core or directory.
+// locked says whether nobody else can have got the records. Locks end with a stop.
 func (d *delivery) locked(b *brokerRun) bool {
-	return d != nil && !d.given && b.w.now.Mono < d.until && b.stopped == 0 && b.movedAt[d.part.tp] < d.asked &&
-		!b.sentOff[d.part.tp]
+	return d != nil && !d.given && b.w.now.Mono < d.until && b.stopped == 0
 }
 
 // note holds a delivery against what was known.

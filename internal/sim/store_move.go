@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"millrace/engine"
-	"millrace/internal/clock"
 	"millrace/protocol"
 	"millrace/segment"
 )
@@ -182,9 +181,7 @@ func (b *brokerRun) moveAbout() {
 			b.moveAbout()
 			return
 		}
-		b.movedAt[tp] = clock.Never
 		b.broker.Move(t.Name, index, to, func(err error) {
-			b.movedAt[tp] = b.w.now.Mono
 			switch err {
 			case nil:
 				b.w.Tally[Moved]++
