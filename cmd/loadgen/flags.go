@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"millrace/internal/cli"
 	"millrace/internal/profile"
 	"millrace/loadgen/workload"
 
@@ -24,9 +25,12 @@ func (v optionValue) Set(text string) error {
 // bare is why a value was refused: its flag and its text are said by who calls.
 func bare(err error, text string) error {
 	if p, ok := errors.AsType[*workload.Problem](err); ok {
-		return errors.New(strings.TrimPrefix(p.Why, strconv.Quote(text)+": "))
+		return cli.Usage("%s", strings.TrimPrefix(p.Why, strconv.Quote(text)+": "))
 	}
-	return err
+	if err != nil {
+		return cli.Usage("%s", strings.TrimPrefix(err.Error(), "loadgen: "))
+	}
+	return nil
 }
 
 func (v optionValue) String() string {

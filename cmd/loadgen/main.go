@@ -113,7 +113,9 @@ Exit codes: 0 good; 1 the load failed, ended early or had errors (what was measu
 	cli.AddVersion(root)
 	cli.AlignHelp(root)
 	root.CompletionOptions.HiddenDefaultCmd = true
-	root.SetFlagErrorFunc(flagProblem)
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		return fmt.Errorf("loadgen: %w", cli.FlagProblem(cmd, err))
+	})
 	return root
 }
 

@@ -24,7 +24,7 @@ func (p *parsed) String() string { return p.text }
 func (p *parsed) Type() string   { return p.kind }
 func (p *parsed) Set(text string) error {
 	p.text = text
-	return p.set(text)
+	return bare(p.set(text), text)
 }
 
 // planOptions are the flags of plan.

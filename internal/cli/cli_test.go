@@ -57,13 +57,13 @@ func TestWrongUse(t *testing.T) {
 		{"txn abort id --start-offset 3", "a transactional id needs no --topic"},
 		{"txn abort --topic a:1", "--start-offset is missing"},
 		{"txn abort --topic a --start-offset 3", "want one partition, a:PARTITION"},
-		{"txn hanging --idle soon", "want a time such as"},
+		{"txn hanging --idle soon", "want a time with its unit, such as"},
 		{"config describe disk 1", "want topic, broker, group"},
 		{"config set broker one a=b", "want a node id"},
 		{"config set topic t", "CONFIG=VALUE is missing"},
 		{"config set", "TYPE, NAME and CONFIG=VALUE are missing"},
 		{"topic list --brokers a:b:c", "want HOST:PORT"},
-		{"topic list --timeout abc", "want a time such as"},
+		{"topic list --timeout abc", "want a time with its unit, such as"},
 	} {
 		code, out, errs := run(strings.Fields(c.args)...)
 		if code != ExitUsage || !strings.Contains(errs, c.want) || !strings.Contains(errs, "--help'") || out != "" {

@@ -68,7 +68,7 @@ func (v profileValue) Type() string {
 
 func (v profileValue) Set(text string) error {
 	if p, wrong := errors.AsType[*profile.Problem](v.flags.Set(v.option.Name, text)); wrong {
-		return errors.New(strings.TrimPrefix(p.Why, "want ")) // FlagProblem says the rest
+		return Usage("%s", p.Why) // FlagProblem says the rest
 	}
 	return nil
 }

@@ -123,7 +123,7 @@ func firstLine(s string) string {
 	return line
 }
 
-// FlagProblem says in plain words what is wrong with a flag.
+// FlagProblem says in plain words what is wrong with a flag. A value of our own says why it refuses a text by Usage.
 func FlagProblem(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	var bare *pflag.ValueRequiredError
@@ -140,37 +140,46 @@ func FlagProblem(cmd *cobra.Command, err error) error {
 	case errors.As(err, &bare):
 		text = fmt.Sprintf("--%s needs a value: %s", bare.GetFlag().Name, firstLine(bare.GetFlag().Usage))
 	case errors.As(err, &value):
-		text = fmt.Sprintf("--%s %q: want %s", value.GetFlag().Name, value.GetValue(), wanted(value))
+		text = fmt.Sprintf("--%s %q: %s", value.GetFlag().Name, value.GetValue(), refusal(value))
 	}
-	return Usage("%s\nSee '%s --help'", text, cmd.CommandPath())
+	return Usage("%s", text)
 }
 
-// wanted says what values a flag takes.
-func wanted(e *pflag.InvalidValueError) string {
+// refusal says why a flag does not take a value.
+func refusal(e *pflag.InvalidValueError) string {
+	if own, is := errors.AsType[*Error](e); is {
+		return own.Error()
+	}
 	kind := e.GetFlag().Value.Type()
 	// pflag's error does not say whether it was a number.
 	n, whole := new(big.Int).SetString(e.GetValue(), 0)
+	_, asFloat := strconv.ParseFloat(e.GetValue(), 64)
 	switch {
-	case errors.Is(e, strconv.ErrRange),
+	case errors.Is(e, strconv.ErrRange), kind == "float64" && errors.Is(asFloat, strconv.ErrRange),
 		whole && (strings.HasPrefix(kind, "int") || strings.HasPrefix(kind, "uint") && n.Sign() > 0):
-		return "a number that is not that large"
+		return "want a number that is not that large"
 	case kind == "duration":
-		return "a time such as 500ms, 30s or 2m"
+		return "want a time with its unit, such as 500ms, 30s or 2m"
 	case kind == "bool":
-		return "true or false"
+		return "want true or false"
+	case kind == "float64":
+		return "want a number"
+	case kind == "stringToString":
+		return "want name=value"
 	case strings.HasSuffix(kind, "Slice"):
-		return "whole numbers with commas between"
+		return "want whole numbers with commas between"
 	case strings.HasPrefix(kind, "int"), strings.HasPrefix(kind, "uint"):
-		return "a whole number"
+		return "want a whole number"
 	}
 	return e.Unwrap().Error()
 }
 
 // nearest is the flag that was probably meant: the other one's beginning, or with one letter
-// wrong, too many or missing.
+// wrong, too many or missing. Of several it is the shortest.
 func nearest(cmd *cobra.Command, name string) (near string) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if len(name) > 2 && strings.HasPrefix(f.Name, name) || oneOff(f.Name, name) {
+		meant := len(name) > 2 && strings.HasPrefix(f.Name, name) || oneOff(f.Name, name)
+		if meant && (near == "" || len(f.Name) < len(near)) {
 			near = f.Name
 		}
 	})

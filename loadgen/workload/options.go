@@ -101,21 +101,12 @@ func (w *Workload) Map() map[string]any {
 	return out
 }
 
-// nearest suggests an option that was meant.
+// nearest suggests an option that was meant; "" when none is near.
 func nearest(name string) string {
-	var names []string
-	for _, o := range Options() {
-		names = append(names, o.Name)
-	}
-	return Nearest(name, names)
-}
-
-// Nearest suggests which of some names was meant; "" when none is near.
-func Nearest(name string, names []string) string {
 	best, least := "", 3
-	for _, x := range names {
-		if d := distance(name, x); d < least {
-			best, least = x, d
+	for _, o := range Options() {
+		if d := distance(name, o.Name); d < least {
+			best, least = o.Name, d
 		}
 	}
 	if best == "" {
