@@ -90,6 +90,7 @@ func (p *phases) run(ctx context.Context, only string, args ...string) (*record.
 		return nil, err
 	}
 	p.s.Disturb(x.Disturbed)
+	p.s.Reports += x.Reports
 	return x, nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"millrace/bench/record"
+	"millrace/bench/workspace"
 	"millrace/loadgen/result"
 )
 
@@ -109,7 +110,7 @@ func (b *brokers) timed(ctx context.Context, cmd *exec.Cmd, variant *record.Vari
 	if err != nil {
 		return nil, "", err
 	}
-	began := time.Now()
+	began, reports := time.Now(), workspace.Reports()
 	text, runErr := cmd.CombinedOutput()
 	took := time.Since(began)
 	after, err := source.Read(ctx)
@@ -120,7 +121,7 @@ func (b *brokers) timed(ctx context.Context, cmd *exec.Cmd, variant *record.Vari
 	if err != nil {
 		return nil, "", err
 	}
-	s = &record.Sample{Command: l.Command}
+	s = &record.Sample{Command: l.Command, Reports: workspace.Reports() - reports}
 	if runErr != nil {
 		s.Failed = fmt.Sprintf("%v: %s", runErr, last(string(text)))
 		return s, "", nil

@@ -301,12 +301,11 @@ func (c *Experiment) prepare(ctx context.Context, l *Load, variant string) error
 }
 
 func (c *Experiment) measure(ctx context.Context, l *Load, round int, variant string) (*Sample, error) {
-	reports := workspace.Reports()
 	s, err := l.Measure(ctx, c, l, c.Variant(variant), round)
 	if err = cmp.Or(err, ctx.Err()); err != nil { // what a signal cut short is no figure
 		return nil, err
 	}
-	s.Load, s.Variant, s.Round, s.Reports = l.Name, variant, round, workspace.Reports()-reports
+	s.Load, s.Variant, s.Round = l.Name, variant, round
 	return s, nil
 }
 

@@ -19,8 +19,8 @@ type Sample struct {
 
 	Disturbed string `json:"disturbed,omitempty"` // by what
 	Failed    string `json:"failed,omitempty"`    // why there are no figures
-	// Reports of free pages to the hypervisor during the run; each can stop the disk. The run counts all the same:
-	// the memory may have been its own broker's.
+	// Reports of free pages to the hypervisor while the client ran; each can stop the disk. The run counts all the
+	// same: the memory may have been its own broker's.
 	Reports int64 `json:"free_page_reports,omitempty"`
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"millrace/bench/procctl"
+	"millrace/bench/workspace"
 	"millrace/loadgen/result"
 	"millrace/loadgen/view"
 )
@@ -105,7 +106,9 @@ func (c *Experiment) LoadAt(ctx context.Context, n *procctl.Node, file, only str
 	cmd.Dir = c.Repo
 	var errs strings.Builder
 	cmd.Stderr = &errs
+	reports := workspace.Reports()
 	runErr := c.generate(cmd)
+	sample.Reports = workspace.Reports() - reports
 	if ctx.Err() != nil { // what a signal cut short is no figure
 		return nil, ctx.Err()
 	}
