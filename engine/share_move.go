@@ -26,22 +26,22 @@ func (s *sharePart) rests(c *Core) {
 }
 
 // carryShares ends them here. Members that wait are woken, and ask the next core.
-func (c *Core) carryShares(p *partition) (carried []*sharePart) {
+func (c *Core) carryShares(p *partition) (shares []*sharePart) {
 	c.eachShare(p, func(s *sharePart, c *Core) {
 		s.end(c)
 		s.rules.Counts = share.Counts{} // this core keeps them
-		carried = append(carried, &sharePart{
+		shares = append(shares, &sharePart{
 			key: s.key, rules: s.rules, epoch: s.epoch, size: s.size, members: s.members, wakes: clock.Never,
 		})
 		s.rules, s.members = nil, nil
 	})
-	return carried
+	return shares
 }
 
 // acceptShares goes on with them.
-func (c *Core) acceptShares(p *partition, carried []*sharePart) {
-	p.shares = make(map[string]*sharePart, len(carried))
-	for _, s := range carried {
+func (c *Core) acceptShares(p *partition, shares []*sharePart) {
+	p.shares = make(map[string]*sharePart, len(shares))
+	for _, s := range shares {
 		s.part, p.shares[s.key.Group] = p, s
 		s.arm(c)
 	}
