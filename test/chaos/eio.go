@@ -197,6 +197,9 @@ func (e *breakage) bites(ctx context.Context, b *broker, site *failSite, alive f
 // place says where the site's files are by now.
 func (e *breakage) place(b *broker, site *failSite) error {
 	at, err := blocksOf(site.paths(b)...)
+	if n, _ := e.m.disk.bitten(); n > 0 && err != nil {
+		return nil // it bit meanwhile, and xfs has shut down: no file can be opened
+	}
 	e.m.disk.move(at)
 	return err
 }
