@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 func shareMove(t *testing.T, cores int) (m *moveRig, a, b *shareClient) {
 	m = newMoveRig(t, cores)
 	m.beginShares(m.id, 1)
-	m.ask(m.fds[0], produceRequest("t", 0, records(10, "v")))
+	m.ask(m.fds[0], produceRequest("t", 0, records(10, strings.Repeat("v", 1000))))
 	a, b = newShareClient(m.rig, 0, "a", m.id), newShareClient(m.rig, cores-1, "b", m.id)
 	a.wants("0: 0-9 1", a.fetch(0))
 	b.wants("", b.fetch(0))
@@ -77,5 +78,26 @@ func TestMoveWaitsForAcknowledgements(t *testing.T) {
 		a.wants("NONE", codeOnly(a.acknowledged(m.answer(a.fd, ack))))
 		a.wants("NONE", codeOnly(a.acknowledge(0, 5, 9, share.Release)))
 		b.wants("0: 5-9 2", b.fetch())
+	}
+}
+
+// Nothing is written of a frozen partition, so the end of a lock waits for the end of the move, however that ends.
+func TestLockEndsWhileFrozen(t *testing.T) {
+	for _, late := range []bool{false, true} {
+		m, _, b := shareMove(t, 2)
+		m.elapse(29500 * time.Millisecond)
+		m.held = true // the move waits for the records to reach their segment
+		m.move(1 - m.from)
+		m.elapse(time.Second)
+		if out := m.cores[m.from].moves.out; out == nil || !out.frozen || !out.part.sharesRest() {
+			t.Fatalf("not frozen and at rest: %+v", out)
+		}
+		if late {
+			m.elapse(time.Duration(closedPatience))
+		}
+		if m.release(); !m.over || errors.Is(m.err, ErrMoveFailed) != late {
+			t.Fatalf("late %v: over %v, %v", late, m.over, m.err)
+		}
+		b.wants("0: 0-9 2", b.fetch())
 	}
 }
