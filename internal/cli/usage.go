@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/big"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"millrace/internal/typo"
 )
 
 // explainArguments gives every command of a tree a check of its arguments with words of ours,
@@ -174,29 +177,14 @@ func refusal(e *pflag.InvalidValueError) string {
 	return e.Unwrap().Error()
 }
 
-// nearest is the flag that was probably meant: the other one's beginning, or with one letter
-// wrong, too many or missing. Of several it is the shortest.
-func nearest(cmd *cobra.Command, name string) (near string) {
+// nearest is the flag that was probably meant: the shortest that begins so, or one that is spelt nearly so.
+func nearest(cmd *cobra.Command, name string) (begun string) {
+	var known []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		meant := len(name) > 2 && strings.HasPrefix(f.Name, name) || oneOff(f.Name, name)
-		if meant && (near == "" || len(f.Name) < len(near)) {
-			near = f.Name
+		known = append(known, f.Name)
+		if len(name) > 2 && strings.HasPrefix(f.Name, name) && (begun == "" || len(f.Name) < len(begun)) {
+			begun = f.Name
 		}
 	})
-	return near
-}
-
-func oneOff(a, b string) bool {
-	if len(a) < len(b) {
-		a, b = b, a
-	}
-	if len(b) < 3 || len(a) > len(b)+1 || a == b {
-		return false
-	}
-	i := 0
-	for i < len(b) && a[i] == b[i] {
-		i++
-	}
-	return a[i+1:] == b[min(i+1+len(b)-len(a), len(b)):] || len(a) == len(b) && i+1 < len(b) &&
-		a[i] == b[i+1] && a[i+1] == b[i] && a[i+2:] == b[i+2:]
+	return cmp.Or(begun, typo.Meant(name, known))
 }

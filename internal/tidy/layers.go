@@ -24,7 +24,7 @@ type layer struct {
 var base = []string{
 	"internal/arena", "internal/clock", "internal/logbuf", "internal/vfs", "internal/invariant", "internal/mutant",
 	"internal/heap", "internal/list", "internal/queue", "internal/spare", "internal/framed", "internal/parallel",
-	"internal/pattern",
+	"internal/pattern", "internal/typo",
 	"internal/tlsio/stage", "internal/bulk", "internal/secret", "internal/sched", "internal/cgroup",
 }
 
@@ -89,6 +89,7 @@ var layers = []layer{
 	{path: "internal/heap"},
 	{path: "internal/list"},
 	{path: "internal/pattern"},
+	{path: "internal/typo"},
 	{path: "internal/queue"},
 	{path: "internal/spare"},
 	{path: "internal/bulk", external: []string{xsys}},

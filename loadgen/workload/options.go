@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"millrace/internal/typo"
 )
 
 // Option is one option: its name on the command line and in YAML, and how it is read and written.
@@ -103,40 +105,14 @@ func (w *Workload) Map() map[string]any {
 
 // nearest suggests an option that was meant; "" when none is near.
 func nearest(name string) string {
-	best, least := "", 3
+	var known []string
 	for _, o := range Options() {
-		if d := distance(name, o.Name); d < least {
-			best, least = o.Name, d
-		}
+		known = append(known, o.Name)
 	}
-	if best == "" {
-		return ""
+	if meant := typo.Meant(name, known); meant != "" {
+		return "; did you mean " + meant + "?"
 	}
-	return "; did you mean " + best + "?"
-}
-
-// distance is how many letters to change, add, drop or swap with their neighbour make a into b.
-func distance(a, b string) int {
-	before, last := make([]int, len(b)+1), make([]int, len(b)+1)
-	for j := range last {
-		last[j] = j
-	}
-	for i := range len(a) {
-		row := make([]int, len(b)+1)
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := last[j]
-			if a[i] != b[j] {
-				cost++
-			}
-			if i > 0 && j > 0 && a[i] == b[j-1] && a[i-1] == b[j] {
-				cost = min(cost, before[j-1]+1)
-			}
-			row[j+1] = min(cost, row[j]+1, last[j+1]+1)
-		}
-		before, last = last, row
-	}
-	return last[len(b)]
+	return ""
 }
 
 // textOf is a field's value as it is written.

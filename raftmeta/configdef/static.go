@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"millrace/internal/typo"
 )
 
 // Errors of CheckStatic.
@@ -133,28 +135,20 @@ func removedBroker(name string) string {
 	return removed[name]
 }
 
-// didYouMean helps with a topic's name for what a broker calls otherwise, and with typing
-// errors of one letter.
+// didYouMean helps with a topic's name for what a broker calls otherwise, and with typing errors.
 func didYouMean(name string) string {
-	if list := topicSynonyms[name]; len(list) > 0 {
-		return " (did you mean " + list[0].name + "?)"
-	}
+	var known []string
 	for _, d := range brokers.list {
-		if !d.Internal() && nearlyEqual(d.name, name) {
-			return " (did you mean " + d.name + "?)"
+		if !d.Internal() {
+			known = append(known, d.name)
 		}
 	}
-	return ""
-}
-
-// nearlyEqual says whether one letter more, less or other, or two swapped, makes a into b.
-func nearlyEqual(a, b string) bool {
-	i := 0
-	for i < len(a) && i < len(b) && a[i] == b[i] {
-		i++
+	meant := typo.Meant(name, known)
+	if list := topicSynonyms[name]; len(list) > 0 {
+		meant = list[0].name
 	}
-	x, y := a[i:], b[i:]
-	rest := func(s string, n int) string { return s[min(n, len(s)):] }
-	return rest(x, 1) == rest(y, 1) || x == rest(y, 1) || rest(x, 1) == y ||
-		len(x) > 1 && len(y) > 1 && x[0] == y[1] && x[1] == y[0] && x[2:] == y[2:]
+	if meant == "" {
+		return ""
+	}
+	return " (did you mean " + meant + "?)"
 }
