@@ -150,7 +150,7 @@ func (b *brokers) backlog(name, title, each string, args ...string) *record.Load
 		if _, err := p.run(ctx, "scatter", "--partitions", each); err != nil {
 			return nil, err
 		}
-		dropCache(ctx, p.c)
+		workspace.DropCache(ctx, p.c.Patience)
 		return p.passes(ctx, l, "gather", args...)
 	})
 	return alone(0, name, "1 GB in "+title+" from the start, three times",
@@ -169,7 +169,7 @@ func (b *brokers) deepBacklog(partitions string) *record.Load {
 		if _, err := p.run(ctx, "pile", "--partitions", partitions, "--max-bytes", amount); err != nil {
 			return nil, err
 		}
-		dropCache(ctx, p.c)
+		workspace.DropCache(ctx, p.c.Patience)
 		return p.run(ctx, "catch-up")
 	})
 	return alone(0, name, amount+" in "+partitions+" partitions from the start, four consumers",
@@ -183,7 +183,7 @@ func (b *brokers) shareBacklog(name, amount, size, batch string) *record.Load {
 		if _, err := p.run(ctx, "enqueue", "--max-bytes", amount, "--size", size, "--batch", batch); err != nil {
 			return nil, err
 		}
-		dropCache(ctx, p.c)
+		workspace.DropCache(ctx, p.c.Patience)
 		return p.passes(ctx, l, "dequeue")
 	})
 	return alone(0, name, amount+" in messages of "+size+", three share groups of 8 one after the other",

@@ -14,6 +14,7 @@ import (
 
 	"millrace/bench/procctl"
 	"millrace/bench/record"
+	"millrace/bench/workspace"
 	"millrace/protocol/batch"
 	"millrace/test/wire"
 )
@@ -48,7 +49,7 @@ func (b *brokers) seekLoad(by string, find lookup) *record.Load {
 		if _, err := warm.seek(p.n, find, p.c.WarmJVM); err != nil {
 			return nil, err
 		}
-		dropCache(ctx, p.c)
+		workspace.DropCache(ctx, p.c.Patience)
 		first, err := old.first(p.n.Addr, find)
 		if err != nil {
 			return nil, err
@@ -189,7 +190,7 @@ func (b *brokers) distantLoad() *record.Load {
 			return nil, err
 		}
 		defer writer.conn.Close()
-		dropCache(ctx, p.c)
+		workspace.DropCache(ctx, p.c.Patience)
 		var at int64
 		read := make(chan error)
 		go func() {

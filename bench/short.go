@@ -261,18 +261,18 @@ func gigabytes(usual int) string {
 
 // beside puts a paced load on a broker, alone and then beside a consumer that reads what only the disk has. The
 // consumer begins in the writer's warm-up and ends just before it. Alone it would be faster, and would leave ours with
-// mapped pages that dropCache cannot take. Their warm-up together is longer by lead.
+// mapped pages that DropCache cannot take. Their warm-up together is longer by lead.
 func beside(ctx context.Context, c *record.Experiment, l *record.Load, v *record.Variant, old string,
 	lead time.Duration) (*record.Sample, error) {
 	load := func(name string, warmup time.Duration) (*record.Sample, error) {
 		return c.Load(ctx, v, shortFile, name, "--warmup", warmup.String(), "--duration", c.For(l).String())
 	}
-	dropCache(ctx, c)
+	workspace.DropCache(ctx, c.Patience)
 	alone, err := load("paced", 2*time.Second)
 	if err != nil || alone.Failed != "" {
 		return alone, err
 	}
-	dropCache(ctx, c)
+	workspace.DropCache(ctx, c.Patience)
 	type outcome struct {
 		s   *record.Sample
 		err error
@@ -307,12 +307,4 @@ func beside(ctx context.Context, c *record.Experiment, l *record.Load, v *record
 	s.Disturbed = alone.Disturbed
 	s.Disturb(record.Disturbance(&m, s.Run.Seconds))
 	return s, nil
-}
-
-// dropCache empties the page cache, where the right to do so is there: Kafka's old data shall come from
-// the disk, too.
-func dropCache(ctx context.Context, c *record.Experiment) {
-	unix.Sync()
-	_ = os.WriteFile("/proc/sys/vm/drop_caches", []byte("1"), 0)
-	workspace.Rest(ctx, 0, c.Patience)
 }

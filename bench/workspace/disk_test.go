@@ -1,6 +1,9 @@
 package workspace
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestCountReports(t *testing.T) {
 	const interrupts = `           CPU0       CPU1
@@ -10,5 +13,28 @@ func TestCountReports(t *testing.T) {
 `
 	if n := countReports(interrupts); n != 1687 {
 		t.Fatal(n)
+	}
+}
+
+func TestPageCache(t *testing.T) {
+	if n := pageCache("MemTotal:  9000 kB\nSwapCached:  7 kB\nCached:   1234 kB\nActive:  5 kB\n"); n != 1234 {
+		t.Fatal(n)
+	}
+}
+
+// Page cache that was freed is waited for also when nothing of it has been reported yet.
+func TestReportsFor(t *testing.T) {
+	const gib = 1 << 20
+	before := disks{reports: 5, cached: 3 * gib}
+	for now, want := range map[disks]time.Duration{
+		{reports: 5, cached: 3*gib - 900}: 0,
+		{reports: 5, cached: 4 * gib}:     0,
+		{reports: 6, cached: 3 * gib}:     reportsEvery,
+		{reports: 5, cached: 2 * gib}:     reportsLate,
+		{reports: 9, cached: 2 * gib}:     reportsLate,
+	} {
+		if got := now.reportsFor(before); got != want {
+			t.Errorf("%+v: %s, want %s", now, got, want)
+		}
 	}
 }
