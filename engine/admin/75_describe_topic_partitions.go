@@ -22,9 +22,9 @@ func (k *Cluster) DescribeTopicPartitions(rq *request.Request, req *kmsg.Describ
 			rq.Answer(resp)
 			return
 		}
-		at, found := slices.BinarySearch(names, cur.Topic)
+		at, _ := slices.BinarySearch(names, cur.Topic)
 		names = names[at:]
-		if found {
+		if img.Topic(cur.Topic) != nil { // else it was deleted since the last page, and the next topic begins at 0
 			from = cur.Partition
 		}
 	}

@@ -56,11 +56,13 @@ func (r *Resolver) PlanAlter(m *raftmeta.Image, res raftmeta.Resource, list []Al
 		return e, it
 	}
 	after, touched, seen := m.Configs(res).Map(), map[string]string{}, map[string]bool{}
-	for _, a := range list {
+	for _, a := range list { // as in Kafka, before any value is looked at
 		if seen[a.Name] {
 			return e, bad(protocol.InvalidRequest, "Error due to duplicate config keys")
 		}
 		seen[a.Name] = true
+	}
+	for _, a := range list {
 		edit, it := r.edit(m, res, defs, a)
 		if it.Code != protocol.None {
 			return e, it
