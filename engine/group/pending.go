@@ -153,10 +153,7 @@ func (c *Coordinator) Marker(partitionID int32, m coord.Marker) {
 		at.decide(at.place, m)
 	}
 	for name := range t.groups {
-		p.open(name, -1)
-		if g := p.groups[name]; g != nil && !p.loading {
-			g.forgetIfBlank()
-		}
+		p.open(name, -1) // a group that is left with nothing stays until it expires: a load would find it, too
 	}
 }
 
