@@ -324,7 +324,7 @@ func text(code protocol.Code) *string {
 func (g *Group) Describe() kmsg.ShareGroupDescribeResponseGroup {
 	resp := kmsg.NewShareGroupDescribeResponseGroup()
 	resp.GroupID, resp.GroupState = g.name, g.State()
-	resp.GroupEpoch, resp.AssignmentEpoch, resp.Assignor = g.Epoch(), g.targetEpoch(), "simple"
+	resp.GroupEpoch, resp.AssignmentEpoch, resp.Assignor = g.Epoch(), max(g.targetEpoch(), firstEpoch), "simple"
 	for _, id := range sorted(g.members) {
 		m := g.members[id]
 		d := kmsg.NewShareGroupDescribeResponseGroupMember()
