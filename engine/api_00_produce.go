@@ -87,13 +87,13 @@ func (c *Core) planTopic(t *produceTask, rq *hot.ProduceRequest, view *authz.Vie
 			p.code = protocol.UnknownTopicOrPartition
 		case top.meta.Internal && !internal:
 			p.code = protocol.InvalidTopicException
-		case top.parts[p.tp.Partition].elsewhere,
-			len(c.firsts) > 0 && c.firsts.overtakes(c.now.Mono, by.Principal, rq, false):
+		case top.parts[p.tp.Partition].elsewhere:
 			p.tp.Topic, p.code = top.meta.ID, protocol.NotLeaderOrFollower
 		default:
 			p.tp.Topic = top.meta.ID
 			pl := &top.parts[p.tp.Partition]
 			p.core, p.part = int32(pl.core), pl.part
+			p.overtakes = len(c.firsts) > 0 && c.firsts.overtakes(c.now.Mono, by.Principal, rq, false)
 			t.subs[pl.core].used = true
 			t.waits = t.waits || pl.migrating
 			remote = remote || pl.core != c.id
@@ -269,8 +269,11 @@ func (c *Core) oneBatch(part *partition, records []byte, version int16) (v batch
 // stage gives a valid batch its offset and hands it to storage. The sub-request waits for it. False: it
 // would begin a transaction, for which the guard is missing.
 func (c *Core) stage(part *partition, s *produceSub, p *producePart, v batch.View, g producer.Guard) bool {
-	marks := part.Log.Marks()
-	p.logStart = marks.Start
+	if p.overtakes && !part.Log.Producers().Knows(v.ProducerID()) { // else its sequence tells what is missing
+		p.code = protocol.NotLeaderOrFollower
+		return true
+	}
+	p.logStart = part.Log.Marks().Start
 	if v.ProducerID() >= 0 {
 		d := part.Log.Producers().Check(producer.Of(v), g, c.now.Wall)
 		switch d.Code {

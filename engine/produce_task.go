@@ -48,18 +48,19 @@ type produceTopic struct {
 
 // producePart is one partition of the request. Its owner fills in the result.
 type producePart struct {
-	tp       protocol.TopicPartition
-	part     *partition // its owner's, once it was looked up
-	core     int32      // −1: refused at home
-	records  []byte
-	code     protocol.Code
-	base     int64
-	millis   int64
-	logStart int64
-	faults   []hot.RecordError // because of which the batch is refused (KIP-467)
-	message  string
-	leader   hot.Leader
-	commit   commitWait // acks=all
+	tp        protocol.TopicPartition
+	part      *partition // its owner's, once it was looked up
+	core      int32      // −1: refused at home
+	overtakes bool       // it comes behind a first batch that was refused here, see firsts
+	records   []byte
+	code      protocol.Code
+	base      int64
+	millis    int64
+	logStart  int64
+	faults    []hot.RecordError // because of which the batch is refused (KIP-467)
+	message   string
+	leader    hot.Leader
+	commit    commitWait // acks=all
 }
 
 // refuse has a batch refused. Of bad records and of too few replicas Kafka says where the log begins,

@@ -95,7 +95,8 @@ func (c *Core) sendBack(p *partition, r *partitionRead) protocol.NodeID {
 
 // firsts are producers whose first batch for a partition came before this broker knew that it leads it: the client had
 // the news from another. A partition takes any sequence of a producer that it does not know, so the batches that are on
-// their way behind that one would take its place.
+// their way behind that one would take its place. Once the partition knows the producer, also by replication from the
+// broker that took the batch instead, nothing is held up.
 type firsts map[first]clock.Instant
 
 type first struct {

@@ -5,6 +5,12 @@ import "sort"
 // Len is the number of producers known.
 func (s *State) Len() int { return int(s.count) }
 
+// Knows says whether the next batch of a producer is judged by its sequence.
+func (s *State) Knows(pid int64) bool {
+	_, known := s.find(pid)
+	return known
+}
+
 // End is one behind the last offset noted.
 func (s *State) End() int64 { return s.end }
 
