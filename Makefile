@@ -174,9 +174,12 @@ quota-check: ## 50 clients share each quota on 4 cores: within 10 % of it over t
 diff-kafka: build ## ask a real Apache Kafka anew what test/diff has recorded, and Millrace the same (PEER_ADDR=HOST:PORT: that Kafka)
 	go run ./test/diff -kafka $(or $(PEER_ADDR),start) -bin bin/millrace
 
-.PHONY: diff-random
-diff-random: build ## N random sequences of requests of each kind, from SEED on, at a real Apache Kafka and at Millrace
-	go run ./test/diff -kafka $(or $(PEER_ADDR),start) -bin bin/millrace -random $(N) -seed $(SEED)
+.PHONY: diff-random diff-restarts
+diff-random: build ## N random sequences of requests of each kind, from SEED on, at a real Apache Kafka and at Millrace (CLUSTER=1: three of each)
+	go run ./test/diff -kafka $(or $(PEER_ADDR),start) -bin bin/millrace -random $(N) -seed $(SEED) $(if $(CLUSTER),-cluster)
+
+diff-restarts: build ## the same at a broker that is killed between requests (CLUSTER=1: three, whose leaders change) and at one that is not
+	go run ./test/diff -restarts -bin bin/millrace -random $(N) -seed $(SEED) $(if $(CLUSTER),-cluster)
 
 acl-diff: build ## a million sets of ACLs against Kafka's authorizer, and every API under every grant against a real Kafka
 	go run ./test/acldiff -bin bin/millrace

@@ -7,12 +7,8 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"syscall"
-	"time"
 
-	"millrace/bench/kafka"
-	"millrace/bench/process"
 	"millrace/bench/workspace"
 	"millrace/test/diff/script"
 )
@@ -20,7 +16,7 @@ import (
 // options are the command line.
 type options struct {
 	kafka, millrace, bin, run, known, dir string
-	verbose                               bool
+	verbose, cluster, restarts            bool
 	random, seed                          uint64
 }
 
@@ -33,8 +29,11 @@ func main() {
 	flag.StringVar(&o.known, "known", "", "note differences under this name of docs/COMPATIBILITY.md")
 	flag.StringVar(&o.dir, "dir", "test/diff/testdata", "where the scenes are")
 	flag.BoolVar(&o.verbose, "v", false, "show what is answered")
-	flag.Uint64Var(&o.random, "random", 0, "ask both so many random scenes of each template instead; needs -kafka")
+	flag.Uint64Var(&o.random, "random", 0, "ask both so many random scenes of each template instead; needs -kafka or -restarts")
 	flag.Uint64Var(&o.seed, "seed", 1, "of the first random scene")
+	flag.BoolVar(&o.cluster, "cluster", false, "with -random: three brokers in place of one")
+	flag.BoolVar(&o.restarts, "restarts", false,
+		"with -random: Millrace is killed between steps, and compared with one that runs on; needs no Kafka")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	found, err := o.execute(ctx)
@@ -49,41 +48,34 @@ func main() {
 
 // execute returns how many differences are not known.
 func (o *options) execute(ctx context.Context) (int, error) {
-	if o.random > 0 && (o.kafka == "" || o.millrace == "none") {
+	switch {
+	case o.random == 0 && (o.cluster || o.restarts):
+		return 0, errors.New("diff: -cluster and -restarts need -random")
+	case o.restarts && o.kafka+o.millrace != "":
+		return 0, errors.New("diff: -restarts starts its brokers itself: leave out -kafka and -millrace")
+	case o.random > 0 && !o.restarts && (o.kafka == "" || o.millrace == "none"):
 		return 0, errors.New("diff: -random needs both brokers: add -kafka start")
 	}
-	if o.kafka == "start" {
-		w, err := workspace.New()
-		if err != nil {
-			return 0, err
-		}
-		defer w.Remove()
-		jars, err := kafka.Fetch(ctx, filepath.Join(w.Cache, "compat"))
-		if err != nil {
-			return 0, err
-		}
-		b, err := jars.Start(ctx, kafka.Options{Dir: filepath.Join(w.Work, "diff"), Wipe: true})
-		if err != nil {
-			return 0, err
-		}
-		defer func() { _ = b.Stop() }()
-		o.kafka = b.Addr
-	}
-	scratch, err := os.MkdirTemp("", "millrace-diff")
+	w, err := workspace.New()
 	if err != nil {
 		return 0, err
 	}
-	defer os.RemoveAll(scratch)
-	if o.millrace == "" {
-		b, err := o.serve(ctx, scratch)
-		if err != nil {
-			return 0, err
-		}
-		defer b.Kill()
-		o.millrace = b.Addr
+	s := stage{Workspace: w, bin: o.bin}
+	defer s.close()
+	theirs, ours := side{addrs: o.kafka}, side{addrs: o.millrace}
+	if o.restarts {
+		theirs, err = s.millrace(ctx, false)
+	} else if o.kafka == "start" {
+		theirs, err = s.kafka(ctx, o.cluster)
 	}
-	if o.random > 0 {
-		return o.explore(ctx)
+	if err == nil && o.millrace == "" {
+		ours, err = s.millrace(ctx, o.cluster)
+	}
+	if err != nil {
+		return 0, err
+	}
+	if o.kafka, o.millrace = theirs.addrs, ours.addrs; o.random > 0 {
+		return o.explore(ctx, &ours)
 	}
 	return o.playWritten()
 }
@@ -132,20 +124,6 @@ func (o *options) show(all []*round) {
 			}
 		}
 	}
-}
-
-// settings are those that Kafka's container image has, too.
-var settings = []string{"--set", "group.initial.rebalance.delay.ms=0"}
-
-func (o *options) serve(ctx context.Context, scratch string) (*process.Broker, error) {
-	if o.bin == "" {
-		bin, err := process.Build(ctx, scratch, "")
-		if err != nil {
-			return nil, err
-		}
-		o.bin = bin
-	}
-	return process.Serve(ctx, o.bin, filepath.Join(scratch, "data"), "", time.Minute, settings...)
 }
 
 func write(files []*script.File) error {

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -19,24 +20,34 @@ const patience = 20 * time.Second
 
 // player plays one scene in one version, over connections of its own.
 type player struct {
-	addr   string
+	addrs  []string // of one broker or of a cluster; the first is asked
 	scope  *script.Scope
 	conns  map[string]*wire.Conn
 	topics []string // that it has made
 }
 
-func newPlayer(addr, run string, n int) *player {
-	return &player{addr: addr, scope: script.NewScope(run, n), conns: map[string]*wire.Conn{}}
+// newPlayer takes addresses with commas between them.
+func newPlayer(addrs, run string, n int) *player {
+	return &player{addrs: strings.Split(addrs, ","), scope: script.NewScope(run, n), conns: map[string]*wire.Conn{}}
 }
 
 func (p *player) close() {
 	for _, c := range p.conns {
 		_ = c.Close()
 	}
+	clear(p.conns)
+}
+
+// moveOn turns to the next broker of a cluster. Trying them in turn finds a leader or coordinator of any request.
+func (p *player) moveOn() {
+	if len(p.addrs) > 1 {
+		p.close()
+		p.addrs = append(p.addrs[1:], p.addrs[0])
+	}
 }
 
 func (p *player) deleteTopics() {
-	_, _ = exchange(p.addr, &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: p.topics, TimeoutMillis: 30_000})
+	_, _ = exchange(p.addrs[0], &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: p.topics, TimeoutMillis: 30_000})
 }
 
 var errNothing = errors.New("diff: no answer")
@@ -56,12 +67,19 @@ func play(addr, run string, n int, scene *script.Scene, version int16) (answers 
 	return answers, nil
 }
 
-// passing are states of a broker that has just started, or just made its internal topics.
-var passing = []string{"COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS", "NOT_COORDINATOR"}
+// passing are states of a broker that has just started, or just made its internal topics, and of the wrong one of a
+// cluster. NOT_ENOUGH_REPLICAS is how a producer is told that the coordinator of its transaction is not ready.
+var passing = regexp.MustCompile(
+	`COORDINATOR_NOT_AVAILABLE|COORDINATOR_LOAD_IN_PROGRESS|NOT_COORDINATOR|NOT_LEADER_OR_FOLLOWER|NOT_ENOUGH_REPLICAS`)
 
 func (p *player) step(s *script.Step) (string, error) {
 	if s.Topic != nil {
 		return "", p.topic(s.Topic)
+	}
+	if s.API == protocol.Fetch && len(p.addrs) > 1 { // a follower would answer, too, but with what it has heard so far
+		if err := p.usable(p.topics[len(p.topics)-1], 1); err != nil {
+			return "", err
+		}
 	}
 	for end := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
 		answer, err := p.ask(s)
@@ -69,7 +87,11 @@ func (p *player) step(s *script.Step) (string, error) {
 			return "", err
 		}
 		again := !strings.Contains(answer, s.Until)
-		for _, state := range append(s.While, passing...) {
+		if passing.MatchString(answer) {
+			again = true
+			p.moveOn()
+		}
+		for _, state := range s.While {
 			again = again || strings.Contains(answer, state)
 		}
 		if !again || s.Take {
@@ -84,7 +106,7 @@ func (p *player) step(s *script.Step) (string, error) {
 func (p *player) ask(s *script.Step) (string, error) {
 	c := p.conns[s.Conn]
 	if c == nil {
-		dialed, err := wire.Dial(p.addr, patience)
+		dialed, err := wire.Dial(p.addrs[0], patience)
 		if err != nil {
 			return "", err
 		}
@@ -128,12 +150,19 @@ func (p *player) topic(words []string) error {
 	create.Version, create.TimeoutMillis = 7, 30_000
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = name, int32(partitions), 1
+	if len(p.addrs) > 1 { // all with one leader, so that a request may name several
+		t.NumPartitions, t.ReplicationFactor = -1, -1
+		for i := range int32(partitions) {
+			t.ReplicaAssignment = append(t.ReplicaAssignment,
+				kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: i, Replicas: []int32{1, 2, 3}})
+		}
+	}
 	for _, w := range words[2:] {
 		k, v, _ := strings.Cut(w, "=")
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: k, Value: &v})
 	}
 	create.Topics = append(create.Topics, t)
-	resp, err := exchange(p.addr, create)
+	resp, err := exchange(p.addrs[0], create)
 	if err != nil {
 		return err
 	}
@@ -161,7 +190,7 @@ func (p *player) usable(name string, partitions int32) error {
 	}
 	ask.Topics = append(ask.Topics, t)
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		resp, err := exchange(p.addr, ask)
+		resp, err := exchange(p.addrs[0], ask)
 		if err != nil {
 			return err
 		}
@@ -173,6 +202,7 @@ func (p *player) usable(name string, partitions int32) error {
 			time.Sleep(coordinatorLag)
 			return nil
 		}
+		p.moveOn()
 	}
 	return fmt.Errorf("diff: topic %s: %w", name, errNothing)
 }

@@ -29,6 +29,8 @@ type explorer struct {
 	// late is by how much an answer may take longer than Kafka's. One step at a time leaves a broker idle: no other
 	// client hides a wake-up that is lost.
 	late time.Duration
+
+	restarted *side // millrace; nil: it runs on
 }
 
 // difference is a scene up to the first step that is answered differently.
@@ -39,16 +41,44 @@ type difference struct {
 }
 
 // explore plays scenes of each template, prints a short one for each kind of difference, and counts the kinds.
-func (o *options) explore(ctx context.Context) (int, error) {
+func (o *options) explore(ctx context.Context, ours *side) (int, error) {
 	e := explorer{kafka: o.kafka, millrace: o.millrace, run: newRun(), told: map[string]bool{}, late: time.Second / 2}
-	paths, err := filepath.Glob(filepath.Join(o.dir, "random", "*.txt"))
+	if o.restarts {
+		e.restarted = ours
+	}
+	paths, err := o.templates()
 	err = errors.Join(err, e.warm())
 	for _, path := range paths {
-		if err == nil && strings.Contains(filepath.Base(path), o.run) {
+		if err == nil {
 			err = e.template(ctx, path, o.seed, o.random)
 		}
 	}
 	return len(e.told), err
+}
+
+// played is the line of a template that says what its scenes are good for. Without it: one broker that runs on.
+var played = regexp.MustCompile(`(?m)^# Played by (one broker)?(?: or )?(a cluster)?(, also with restarts)?\.$`)
+
+// templates are those that suit the options.
+func (o *options) templates() (paths []string, err error) {
+	all, err := filepath.Glob(filepath.Join(o.dir, "random", "*"+o.run+"*.txt"))
+	for _, path := range all {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return nil, err
+		}
+		one, cluster, restarts := true, false, false
+		if m := played.FindSubmatch(text); m != nil {
+			one, cluster, restarts = m[1] != nil, m[2] != nil, m[3] != nil
+		}
+		if (o.cluster && cluster || !o.cluster && one) && (restarts || !o.restarts) {
+			paths = append(paths, path)
+		}
+	}
+	if err == nil && len(paths) == 0 {
+		err = errors.New("diff: no template suits these options")
+	}
+	return paths, err
 }
 
 func (e *explorer) warm() error { return errors.Join(warm(e.kafka, e.run), warm(e.millrace, e.run)) }
@@ -73,6 +103,9 @@ func (e *explorer) template(ctx context.Context, path string, first, n uint64) e
 		if err != nil {
 			return err
 		}
+		if e.restarted != nil {
+			scene.Steps = e.restarted.withRestarts(scene.Steps, seed)
+		}
 		d, err := e.play(scene.Steps)
 		if err != nil {
 			return fmt.Errorf("%s, seed %d: %w", path, seed, err)
@@ -86,16 +119,19 @@ func (e *explorer) template(ctx context.Context, path string, first, n uint64) e
 	return ctx.Err()
 }
 
-// tell prints the first difference of its kind, as short as it gets.
+// tell prints the first difference of its kind, as short as it gets. Of further ones it prints the last step: the
+// same fields may differ for another reason.
 func (e *explorer) tell(ctx context.Context, d *difference, name string) {
+	first := len(d.steps) - 1
 	if e.told[d.kind()] {
-		return
+		name += ", its last step"
+	} else {
+		e.told[d.kind()] = true
+		d, first = e.shrink(ctx, d), 0
 	}
-	e.told[d.kind()] = true
-	d = e.shrink(ctx, d)
 	fmt.Println("==", name)
-	for i, s := range d.steps {
-		fmt.Println(strings.TrimSpace(s.Text + "\n\t" + d.kafka[i]))
+	for i := first; i < len(d.steps); i++ {
+		fmt.Println(strings.TrimSpace(d.steps[i].Text + "\n\t" + d.kafka[i]))
 	}
 	fmt.Printf("\t! new %s\n\n", d.ours)
 }
@@ -132,6 +168,16 @@ func (e *explorer) play(steps []*script.Step) (*difference, error) {
 	}
 	var kafka []string
 	for i, s := range steps {
+		if s == restarting || s == rotating {
+			kafka = append(kafka, "")
+			if s == restarting {
+				players[1].close()
+			}
+			if err := e.restarted.take(s, players[1].addrs[0]); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		began := time.Now()
 		theirs, err := players[0].step(s)
 		if err != nil {
@@ -144,8 +190,12 @@ func (e *explorer) play(steps []*script.Step) (*difference, error) {
 		} else if time.Now().After(due) {
 			ours += " Late=true"
 		}
-		if kafka = append(kafka, essence(theirs)); kafka[i] != essence(ours) {
-			return &difference{steps[:i+1], kafka, essence(ours)}, nil
+		theirs, ours = essence(theirs), essence(ours)
+		if len(players[1].addrs) > 1 {
+			theirs, ours = ofAnyBroker(s, theirs), ofAnyBroker(s, ours)
+		}
+		if kafka = append(kafka, theirs); theirs != ours {
+			return &difference{steps[:i+1], kafka, ours}, nil
 		}
 	}
 	return nil, nil

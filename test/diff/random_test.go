@@ -1,9 +1,9 @@
 package main
 
 import (
-	"path/filepath"
 	"testing"
 
+	"millrace/bench/workspace"
 	"millrace/test/broker"
 	"millrace/test/diff/script"
 )
@@ -19,9 +19,9 @@ func TestRandomScenes(t *testing.T) {
 	if err := e.warm(); err != nil {
 		t.Fatal(err)
 	}
-	paths, _ := filepath.Glob("testdata/random/*.txt")
-	if len(paths) == 0 {
-		t.Fatal("no templates")
+	paths, err := (&options{dir: "testdata"}).templates()
+	if err != nil {
+		t.Fatal(err)
 	}
 	for _, path := range paths {
 		scene, err := drawn(path, 1)
@@ -35,5 +35,49 @@ func TestRandomScenes(t *testing.T) {
 	f, _ := script.Parse("", "== x\nListGroups\nInitProducerId TransactionalID=@ TransactionTimeoutMillis=60001\nListGroups")
 	if d, err := e.play(f.All[0].Steps); d == nil || len(d.steps) != 2 || len(e.shrink(t.Context(), d).steps) != 1 {
 		t.Errorf("%+v, %v", d, err)
+	}
+}
+
+// What has been answered holds after kill -9 and under other leaders.
+func TestRestartsChangeNoAnswer(t *testing.T) {
+	for name, cluster := range map[string]bool{"one broker": false, "a cluster": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := stage{Workspace: &workspace.Workspace{Work: t.TempDir()}, bin: broker.Binary(t)}
+			defer s.close()
+			ours, err := s.millrace(t.Context(), cluster)
+			if err != nil {
+				t.Fatal(err)
+			}
+			e := explorer{kafka: broker.Start(t, "", settings...).Addr, millrace: ours.addrs, run: newRun(),
+				told: map[string]bool{}, late: patience, restarted: &ours}
+			if err := e.warm(); err != nil {
+				t.Fatal(err)
+			}
+			for _, path := range []string{"testdata/random/group-kinds.txt", "testdata/random/transactions.txt"} {
+				if err := e.template(t.Context(), path, 1, 1); err != nil || len(e.told) > 0 {
+					t.Errorf("%s: %v, %v", path, e.told, err)
+				}
+			}
+		})
+	}
+}
+
+func TestTemplatesSuitTheOptions(t *testing.T) {
+	for _, c := range []struct {
+		options
+		suits bool
+	}{
+		{options{run: "waits"}, true},
+		{options{run: "waits", cluster: true}, false},
+		{options{run: "replicas"}, false},
+		{options{run: "replicas", cluster: true}, true},
+		{options{run: "shares", cluster: true, restarts: true}, false},
+		{options{run: "log", restarts: true}, true},
+	} {
+		c.dir = "testdata"
+		if _, err := c.templates(); (err == nil) != c.suits {
+			t.Errorf("%+v: %v", c, err)
+		}
 	}
 }
