@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/request"
@@ -31,6 +33,8 @@ func (k *Cluster) DescribeProducers(rq *request.Request, req *kmsg.DescribeProdu
 				rp.ErrorCode = int16(protocol.UnknownTopicOrPartition)
 			case top == nil:
 				rp.ErrorCode, rp.ErrorMessage = errorOf(itemOf(protocol.UnknownTopicOrPartition))
+			case !slices.Contains(top.Partitions[index].Replicas, k.Node): // a former replica has an empty log
+				rp.ErrorCode = int16(protocol.NotLeaderOrFollower)
 			default:
 				all = append(all, on(top, index, &rp.ErrorCode, func(part Partition, ok func()) {
 					if part.Log().Fault() != nil {

@@ -58,4 +58,11 @@ func TestNewLeaderAwaitsOnlyFirstBatchesThatItLacks(t *testing.T) {
 	if code := produce(follower.ID, lacking, 1); code == protocol.None && time.Since(began) < patience {
 		t.Error("a second batch has taken the place of the first")
 	}
+
+	await(t, "the former replica, whose log is emptied, to refuse to describe producers", func() bool {
+		resp, err := conns[leader].Ask(&kmsg.DescribeProducersRequest{
+			Topics: []kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: []int32{0}}}})
+		must(t, err)
+		return protocol.Code(resp.(*kmsg.DescribeProducersResponse).Topics[0].Partitions[0].ErrorCode) == protocol.NotLeaderOrFollower
+	})
 }
