@@ -73,7 +73,7 @@ func (b *readTable) serve(c *Core, s *readSub) {
 			left -= r.yields(most)
 		}
 		left = max(left-r.bytes, 0)
-		first = first && r.bytes == 0 && s.cold+s.deferred == 0
+		first = first && r.bytes == 0 && !r.cold
 	}
 	if s.cold == 0 {
 		c.deliverFetched(s)
