@@ -15,6 +15,7 @@ import (
 	"millrace/bench/kafka"
 	"millrace/bench/process"
 	"millrace/bench/workspace"
+	"millrace/protocol"
 )
 
 // noDelay is a setting that Kafka's container image has, too.
@@ -109,10 +110,11 @@ func rotate(c *brokers.Cluster) error {
 	if err != nil {
 		return err
 	}
-	req := &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 30_000}
+	req, before := &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 30_000}, map[protocol.TopicPartition]int32{}
 	for _, t := range m.Topics {
 		asked := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: *t.Topic}
 		for _, p := range t.Partitions {
+			before[protocol.TopicPartition{Topic: t.TopicID, Partition: p.Partition}] = p.Leader
 			next := slices.Index(p.Replicas, p.Leader) + 1
 			asked.Partitions = append(asked.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{
 				Partition: p.Partition, Replicas: slices.Concat(p.Replicas[next:], p.Replicas[:next])})
@@ -122,23 +124,24 @@ func rotate(c *brokers.Cluster) error {
 	if _, err = brokers.Ask[*kmsg.AlterPartitionAssignmentsResponse](first, req); err != nil {
 		return err
 	}
+	behind := func(n *brokers.Node) bool { return lags(n, before) }
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		if err = first.Prefer(); err != nil || !slices.ContainsFunc(c.Nodes, func(n *brokers.Node) bool { return lags(n, m) }) {
+		if err = first.Prefer(); err != nil || !slices.ContainsFunc(c.Nodes, behind) {
 			return err
 		}
 	}
 	return errors.New("diff: the leaders do not change")
 }
 
-// lags says that a broker still has a leader of before.
-func lags(n *brokers.Node, before *kmsg.MetadataResponse) bool {
+// lags says that a broker still has a leader of before. Topics may have come and gone meanwhile.
+func lags(n *brokers.Node, before map[protocol.TopicPartition]int32) bool {
 	m, err := n.Metadata()
-	if err != nil || len(m.Topics) != len(before.Topics) {
+	if err != nil {
 		return true
 	}
-	for i, t := range m.Topics {
-		for j, p := range t.Partitions {
-			if p.Leader == before.Topics[i].Partitions[j].Leader {
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			if p.Leader == before[protocol.TopicPartition{Topic: t.TopicID, Partition: p.Partition}] {
 				return true
 			}
 		}

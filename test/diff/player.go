@@ -69,8 +69,8 @@ func play(addr, run string, n int, scene *script.Scene, version int16) (answers 
 
 // passing are states of a broker that has just started, or just made its internal topics, and of the wrong one of a
 // cluster. NOT_ENOUGH_REPLICAS is how a producer is told that the coordinator of its transaction is not ready.
-var passing = regexp.MustCompile(
-	`COORDINATOR_NOT_AVAILABLE|COORDINATOR_LOAD_IN_PROGRESS|NOT_COORDINATOR|NOT_LEADER_OR_FOLLOWER|NOT_ENOUGH_REPLICAS`)
+var passing = regexp.MustCompile(`COORDINATOR_NOT_AVAILABLE|COORDINATOR_LOAD_IN_PROGRESS|NOT_COORDINATOR|` +
+	`NOT_LEADER_OR_FOLLOWER|OFFSET_NOT_AVAILABLE|NOT_ENOUGH_REPLICAS`)
 
 func (p *player) step(s *script.Step) (string, error) {
 	if s.Topic != nil {
