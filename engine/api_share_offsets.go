@@ -53,14 +53,20 @@ func (c *Core) describeShareGroupOffsets(rq *request.Request, req *kmsg.Describe
 	}, func() { rq.Answer(resp) })
 }
 
-// summarize fills in where a group is.
+// summarize fills in where a group is. While a coordinator of its states is not ready, clients are told to ask again:
+// an offset of −1 would say that it has none.
 func (c *Core) summarize(name string, topics []record.Named, to *kmsg.DescribeShareGroupOffsetsResponseGroup,
 	done func()) {
-	left := 1
-	settle := func() {
-		if left--; left == 0 {
-			done()
+	left, ready := 1, true
+	settle := func(known bool) {
+		ready = ready && known
+		if left--; left > 0 {
+			return
 		}
+		if code := protocol.CoordinatorLoadInProgress; !ready {
+			to.Topics, to.ErrorCode, to.ErrorMessage = nil, int16(code), errorText(code)
+		}
+		done()
 	}
 	for _, t := range topics {
 		row := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
@@ -70,34 +76,35 @@ func (c *Core) summarize(name string, topics []record.Named, to *kmsg.DescribeSh
 			p := &row.Partitions[j]
 			*p = kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
 			p.Partition, p.StartOffset = n, -1
-			if t.Topic.IsZero() {
-				continue // there is no such topic
+			if t.Topic.IsZero() || c.topics.byName[c.shares.topic] == nil {
+				continue // there is no such topic, or no state of any
 			}
 			left++
 			c.summary(state.Key{Group: name, Topic: t.Topic, Partition: n}, p, settle)
 		}
 		to.Topics = append(to.Topics, row)
 	}
-	settle()
+	settle(true)
 }
 
-func (c *Core) summary(k state.Key, p *kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, done func()) {
+func (c *Core) summary(k state.Key, p *kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition,
+	done func(known bool)) {
 	c.toState(&stateCall{api: protocol.ReadShareGroupStateSummary, key: k}, func(c *Core, resp kmsg.Response) {
 		s := &resp.(*kmsg.ReadShareGroupStateSummaryResponse).Topics[0].Partitions[0]
 		if s.ErrorCode != 0 {
-			done()
+			done(stateCode(protocol.Code(s.ErrorCode)) != protocol.CoordinatorNotAvailable)
 			return
 		}
 		p.StartOffset, p.LeaderEpoch = s.StartOffset, s.LeaderEpoch
 		if s.StartOffset < 0 || s.DeliveryCompleteCount < 0 {
-			done()
+			done(true)
 			return
 		}
 		c.toShared(k, false, func(high int64) {
 			if p.Lag = -1; high >= 0 {
 				p.Lag = high - s.StartOffset - int64(s.DeliveryCompleteCount)
 			}
-			done()
+			done(true)
 		})
 	})
 }

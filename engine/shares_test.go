@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/admin"
+	"millrace/engine/coord"
 	shares "millrace/engine/group/share"
 	"millrace/engine/share"
 	"millrace/engine/share/state"
@@ -192,6 +193,35 @@ func (c *shareClient) beat(epoch int32, topics ...string) *kmsg.ShareGroupHeartb
 	req := kmsg.NewPtrShareGroupHeartbeatRequest()
 	req.Version, req.GroupID, req.MemberID, req.MemberEpoch, req.SubscribedTopicNames = 1, "g", c.id, epoch, topics
 	return c.ask(c.fd, req).(*kmsg.ShareGroupHeartbeatResponse)
+}
+
+// Who asks while states are loaded must not hear that the group has no offsets.
+func TestShareOffsetsThatAreNotKnownYet(t *testing.T) {
+	r := newRig(t, 1)
+	topic, fd := r.create("t", 1), r.connect(0)
+	describe := func(code protocol.Code, want string) {
+		t.Helper()
+		g := r.ask(fd, &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{
+			GroupID: "g", Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: "t", Partitions: []int32{0}}},
+		}}}).(*kmsg.DescribeShareGroupOffsetsResponse).Groups[0]
+		got := ""
+		for _, t := range g.Topics {
+			got += fmt.Sprint(t.Partitions[0].StartOffset)
+		}
+		if protocol.Code(g.ErrorCode) != code || got != want {
+			t.Errorf("%+v", g)
+		}
+	}
+	describe(protocol.None, "-1") // there are no states at all
+	r.beginShares(topic, 1)
+	describe(protocol.None, "0")
+	r.cores[0].inbox.Post(func(c *Core) {
+		n := c.shares.partitionOf(c, state.Key{Group: "g", Topic: topic}.String()).Partition
+		c.shares.rules.Unload(c.now, n, &coord.Effects{})
+		c.shares.rules.Loading(n, c.shares.parts)
+	})
+	r.run()
+	describe(protocol.CoordinatorLoadInProgress, "")
 }
 
 func TestShareGroupsAreCoordinated(t *testing.T) {

@@ -129,7 +129,7 @@ func (c *clusterRun) compareShareOffset(k *clusterClient, n *node, group string,
 	}, func(r kmsg.Response) {
 		if c.granted(r, protocol.GroupIdNotFound) {
 			at := r.(*kmsg.DescribeShareGroupOffsetsResponse).Groups[0].Topics[0].Partitions[0].StartOffset
-			c.check(at == want || at == -1, "share group %s begins at %d, not at %d", group, at, want)
+			c.check(at == want, "share group %s begins at %d, not at %d", group, at, want)
 		}
 		done()
 	})
