@@ -19,12 +19,12 @@ var (
 // Means. A change of leaders takes a tenth of the time.
 const stepsPerRestart, stepsPerRotation = 12, 3
 
-// withRestarts puts some between the steps of a scene, but not behind a JoinGroup: as in Kafka, a classic group is
-// stored when it has its assignment.
+// withRestarts puts some between the steps of a scene, but not where Kafka's answers change, too: a classic group is
+// not stored behind its JoinGroup, and any Heartbeat is taken while groups load.
 func (s *side) withRestarts(steps []*script.Step, seed uint64) (all []*script.Step) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for i, step := range steps {
-		if i > 0 && steps[i-1].API != protocol.JoinGroup && !waits(step) {
+		if i > 0 && steps[i-1].API != protocol.JoinGroup && step.API != protocol.Heartbeat && !waits(step) {
 			if rng.IntN(stepsPerRestart) == 0 {
 				all = append(all, restarting)
 			}
