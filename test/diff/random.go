@@ -84,12 +84,12 @@ func (o *options) templates() (paths []string, err error) {
 func (e *explorer) warm() error { return errors.Join(warm(e.kafka, e.run), warm(e.millrace, e.run)) }
 
 // drawn is the scene that a seed makes of a template.
-func drawn(path string, seed uint64) (*script.Scene, error) {
+func drawn(path string, seed uint64, lines int) (*script.Scene, error) {
 	template, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
-	f, err := script.Parse(path, script.Draw(string(template), drawnLines, rand.New(rand.NewPCG(seed, 0))))
+	f, err := script.Parse(path, script.Draw(string(template), lines, rand.New(rand.NewPCG(seed, 0))))
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func drawn(path string, seed uint64) (*script.Scene, error) {
 func (e *explorer) template(ctx context.Context, path string, first, n uint64) error {
 	differed, seed := 0, first
 	for ; seed < first+n && ctx.Err() == nil; seed++ {
-		scene, err := drawn(path, seed)
+		scene, err := drawn(path, seed, drawnLines)
 		if err != nil {
 			return err
 		}
@@ -116,7 +116,11 @@ func (e *explorer) template(ctx context.Context, path string, first, n uint64) e
 		}
 	}
 	fmt.Printf("# %s: %d of %d scenes differ\n", path, differed, seed-first)
-	return ctx.Err()
+	scene, err := drawn(path, 0, 0) // its first lines take back what scenes have changed of the broker
+	if err == nil {
+		_, err = e.play(scene.Steps)
+	}
+	return errors.Join(err, ctx.Err())
 }
 
 // tell prints the first difference of its kind, as short as it gets. Of further ones it prints the last step: the

@@ -14,7 +14,7 @@ func TestRandomScenes(t *testing.T) {
 		kafka: broker.Start(t, "", append(settings, "--io", "epoll", "--cores", "1")...).Addr,
 		millrace: broker.Start(t, "",
 			append(settings, "--cores", "3", "--set", "transaction.max.timeout.ms=60000")...).Addr,
-		run: newRun(), late: patience,
+		run: newRun(), told: map[string]bool{}, late: patience,
 	}
 	if err := e.warm(); err != nil {
 		t.Fatal(err)
@@ -24,12 +24,12 @@ func TestRandomScenes(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, path := range paths {
-		scene, err := drawn(path, 1)
+		scene, err := drawn(path, 1, drawnLines)
 		if err != nil || len(scene.Steps) <= drawnLines {
 			t.Fatalf("%s: %+v, %v", path, scene, err)
 		}
-		if d, err := e.play(scene.Steps); d != nil || err != nil {
-			t.Errorf("%s: %+v, %v", path, d, err)
+		if err := e.template(t.Context(), path, 1, 1); err != nil || len(e.told) > 0 {
+			t.Fatalf("%s: %v, %v", path, e.told, err)
 		}
 	}
 	f, _ := script.Parse("", "== x\nListGroups\nInitProducerId TransactionalID=@ TransactionTimeoutMillis=60001\nListGroups")
