@@ -16,7 +16,7 @@ var (
 	rotating   = &script.Step{Text: "# each partition gets its next replica as leader"}
 )
 
-// Means. A change of leaders takes a tenth of the time.
+// Means: a change of leaders is the quicker one.
 const stepsPerRestart, stepsPerRotation = 12, 3
 
 // withRestarts puts some between the steps of a scene, but not where Kafka's answers change, too: a classic group is
