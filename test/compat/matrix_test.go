@@ -315,7 +315,11 @@ func (w *world) cutOffsets(base time.Time) {
 	w.t.Helper()
 	for at, want := range map[int64]int64{-1: 20, -2: 7, base.Add(9500 * time.Millisecond).UnixMilli(): 10,
 		base.UnixMilli(): 7} {
-		all, err := kadm.NewClient(w.cl).ListOffsetsAfterMilli(w.ctx, at, "cut")
+		adm := kadm.NewClient(w.cl)
+		all, err := adm.ListOffsetsAfterMilli(w.ctx, at, "cut") // before 1970: the start
+		if at == -1 {
+			all, err = adm.ListEndOffsets(w.ctx, "cut")
+		}
 		w.must(errors.Join(err, all.Error()), "list offsets")
 		got, _ := all.Lookup("cut", 0)
 		if got.Offset != want || at >= 0 && got.Timestamp != base.UnixMilli()+1000*want {

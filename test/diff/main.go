@@ -29,7 +29,7 @@ func main() {
 	flag.StringVar(&o.known, "known", "", "note differences under this name of docs/COMPATIBILITY.md")
 	flag.StringVar(&o.dir, "dir", "test/diff/testdata", "where the scenes are")
 	flag.BoolVar(&o.verbose, "v", false, "show what is answered")
-	flag.Uint64Var(&o.random, "random", 0, "ask both so many random scenes of each template instead; needs -kafka or -restarts")
+	flag.Uint64Var(&o.random, "random", 0, "ask so many random scenes of each template; needs -kafka or -restarts")
 	flag.Uint64Var(&o.seed, "seed", 1, "of the first random scene")
 	flag.BoolVar(&o.cluster, "cluster", false, "with -random: three brokers in place of one")
 	flag.BoolVar(&o.restarts, "restarts", false,
