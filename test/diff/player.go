@@ -24,6 +24,8 @@ type player struct {
 	scope  *script.Scope
 	conns  map[string]*wire.Conn
 	topics []string // that it has made
+
+	restarted bool // its broker was, during this scene
 }
 
 // newPlayer takes addresses with commas between them.
@@ -67,10 +69,12 @@ func play(addr, run string, n int, scene *script.Scene, version int16) (answers 
 	return answers, nil
 }
 
-// passing are states of a broker that has just started, or just made its internal topics, and of the wrong one of a
-// cluster. NOT_ENOUGH_REPLICAS is how a producer is told that the coordinator of its transaction is not ready.
-var passing = regexp.MustCompile(`COORDINATOR_NOT_AVAILABLE|COORDINATOR_LOAD_IN_PROGRESS|NOT_COORDINATOR|` +
-	`NOT_LEADER_OR_FOLLOWER|OFFSET_NOT_AVAILABLE|NOT_ENOUGH_REPLICAS`)
+// passing are states of a broker that has just started, or just made its internal topics.
+var passing = regexp.MustCompile(`COORDINATOR_NOT_AVAILABLE|COORDINATOR_LOAD_IN_PROGRESS|NOT_COORDINATOR`)
+
+// unsettled pass, too, but only in a cluster or after a restart: of one broker that runs on they are answers.
+// NOT_ENOUGH_REPLICAS is how a producer is told that the coordinator of its transaction is not ready.
+var unsettled = regexp.MustCompile(`NOT_LEADER_OR_FOLLOWER|OFFSET_NOT_AVAILABLE|NOT_ENOUGH_REPLICAS`)
 
 func (p *player) step(s *script.Step) (string, error) {
 	if s.Topic != nil {
@@ -87,7 +91,7 @@ func (p *player) step(s *script.Step) (string, error) {
 			return "", err
 		}
 		again := !strings.Contains(answer, s.Until)
-		if passing.MatchString(answer) {
+		if passing.MatchString(answer) || (len(p.addrs) > 1 || p.restarted) && unsettled.MatchString(answer) {
 			again = true
 			p.moveOn()
 		}

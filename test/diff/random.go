@@ -176,6 +176,7 @@ func (e *explorer) play(steps []*script.Step) (*difference, error) {
 			kafka = append(kafka, "")
 			if s == restarting {
 				players[1].close()
+				players[1].restarted = true
 			}
 			if err := e.restarted.take(s, players[1].addrs[0]); err != nil {
 				return nil, err
