@@ -208,7 +208,7 @@ func (s *State) seen(pid int64, epoch int16, offset, now int64) int32 {
 // on their way behind it are out of order until it comes again: an unknown producer may
 // begin with any sequence, so the next one would be taken in its place.
 func (s *State) Await(pid int64, epoch int16, now int64) {
-	if _, known := s.find(pid); known || s.Len() >= MaxProducers && s.idle.first == 0 {
+	if s.Knows(pid) || s.Len() >= MaxProducers && s.idle.first == 0 {
 		return // Check knows what comes next, or takes nobody new
 	}
 	s.add(pid, epoch, now)

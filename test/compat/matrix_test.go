@@ -316,9 +316,12 @@ func (w *world) cutOffsets(base time.Time) {
 	for at, want := range map[int64]int64{-1: 20, -2: 7, base.Add(9500 * time.Millisecond).UnixMilli(): 10,
 		base.UnixMilli(): 7} {
 		adm := kadm.NewClient(w.cl)
-		all, err := adm.ListOffsetsAfterMilli(w.ctx, at, "cut") // before 1970: the start
+		var all kadm.ListedOffsets
+		var err error
 		if at == -1 {
 			all, err = adm.ListEndOffsets(w.ctx, "cut")
+		} else {
+			all, err = adm.ListOffsetsAfterMilli(w.ctx, at, "cut") // before 1970: the start
 		}
 		w.must(errors.Join(err, all.Error()), "list offsets")
 		got, _ := all.Lookup("cut", 0)
