@@ -240,7 +240,8 @@ func (i *importer) topic(t *kafkadir.Topic) raftmeta.NewTopic {
 	}
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		value := configs[name]
-		list, item := configdef.NewResolver(0, nil).PlanTopic([]configdef.Wanted{{Name: name, Value: &value}})
+		list, item := configdef.NewResolver(0, nil).PlanTopic(raftmeta.Empty(),
+			[]configdef.Wanted{{Name: name, Value: &value}})
 		if item.Code != protocol.None || len(list) == 0 {
 			i.notes = append(i.notes, fmt.Sprintf("topic %s: %s=%s is not taken over: %s", t.Name, name,
 				value, item.Message))

@@ -92,7 +92,7 @@ func (k *Cluster) wantedTopic(t *kmsg.CreateTopicsRequestTopic, again bool) (
 	for _, e := range t.Configs {
 		wanted = append(wanted, configdef.Wanted{Name: e.Name, Value: e.Value})
 	}
-	configs, it := k.Configs.PlanTopic(wanted)
+	configs, it := k.Configs.PlanTopic(img, wanted)
 	if it.Code != protocol.None {
 		return raftmeta.NewTopic{}, it
 	}

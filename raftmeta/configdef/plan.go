@@ -23,7 +23,10 @@ type Alter struct {
 
 // PlanTopic judges the configs of a topic to be created and makes what NewTopic takes.
 // Names that older Kafkas had are dropped.
-func (r *Resolver) PlanTopic(list []Wanted) ([]raftmeta.Config, raftmeta.Item) {
+func (r *Resolver) PlanTopic(m *raftmeta.Image, list []Wanted) ([]raftmeta.Config, raftmeta.Item) {
+	if len(list) == 0 { // as in Kafka, it is made even where the broker's own configs are at odds
+		return nil, raftmeta.Item{}
+	}
 	values := map[string]string{}
 	for _, w := range list {
 		if w.Value == nil {
@@ -33,7 +36,7 @@ func (r *Resolver) PlanTopic(list []Wanted) ([]raftmeta.Config, raftmeta.Item) {
 		values[w.Name] = *w.Value
 	}
 	of := raftmeta.Resource{Type: raftmeta.ResourceTopic}
-	if it := r.validate(nil, of, values, values); it.Code != protocol.None {
+	if it := r.validate(m, of, values, values); it.Code != protocol.None {
 		return nil, it
 	}
 	var out []raftmeta.Config
@@ -203,7 +206,11 @@ func (r *Resolver) validate(m *raftmeta.Image, res raftmeta.Resource,
 	}
 	switch res.Type {
 	case raftmeta.ResourceTopic:
-		return ValidateTopic(values)
+		it := ValidateTopic(values)
+		if it.Code == protocol.None {
+			it = r.lagsFit(m, values)
+		}
+		return it
 	case raftmeta.ResourceBroker:
 		for _, p := range Replicas(touched) {
 			if !r.Clustered {
@@ -230,6 +237,25 @@ func (r *Resolver) validate(m *raftmeta.Image, res raftmeta.Resource,
 		return ValidateGroup(values, r.static64)
 	}
 	return ValidateClientMetrics(values)
+}
+
+// lagsFit refuses a topic whose records would have to be compacted before they may be. Either bound can be the
+// broker's.
+func (r *Resolver) lagsFit(m *raftmeta.Image, values map[string]string) raftmeta.Item {
+	lag := func(name string) int64 {
+		s, own := values[name]
+		if !own {
+			s, _, _ = r.inherited(r.view(m), Topic(name))
+		}
+		n, _ := strconv.ParseInt(strings.TrimSpace(s), 10, 64)
+		return n
+	}
+	if least, most := lag("min.compaction.lag.ms"), lag("max.compaction.lag.ms"); least > most {
+		return bad(protocol.InvalidConfig, "conflict topic config setting "+
+			"min.compaction.lag.ms ("+strconv.FormatInt(least, 10)+") > "+
+			"max.compaction.lag.ms ("+strconv.FormatInt(most, 10)+")")
+	}
+	return raftmeta.Item{}
 }
 
 // cleanerFits holds the log cleaner's threads against how many there are, and their memory

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"strings"
 	"testing"
+
+	"millrace/raftmeta"
 )
 
 func TestLoadProperties(t *testing.T) {
@@ -111,7 +113,8 @@ func TestNamesOfAllVersionsAreKnown(t *testing.T) {
 // It would be acknowledged, and bound nothing.
 func TestOldBoundOfTimestampsIsRefused(t *testing.T) {
 	for value, refused := range map[string]bool{"60000": true, "9223372036854775807": false} {
-		_, it := NewResolver(1, nil).PlanTopic([]Wanted{{Name: "message.timestamp.difference.max.ms", Value: &value}})
+		_, it := NewResolver(1, nil).PlanTopic(raftmeta.Empty(),
+			[]Wanted{{Name: "message.timestamp.difference.max.ms", Value: &value}})
 		if (it.Code != 0) != refused {
 			t.Error(value, it)
 		}

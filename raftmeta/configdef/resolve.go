@@ -223,7 +223,7 @@ func (r *Resolver) static64(name string) int64 {
 	return n
 }
 
-// listDefault is the list that an append or subtract starts from.
+// listDefault is the list that an append or subtract starts from. For a topic Kafka takes the built-in default.
 func (r *Resolver) listDefault(m *raftmeta.Image, res raftmeta.Resource, d *Def) string {
 	switch res.Type {
 	case raftmeta.ResourceTopic:

@@ -31,7 +31,7 @@ func dropped(name, value string) raftmeta.Item {
 	return raftmeta.Item{}
 }
 
-// ValidateTopic judges the overrides of a topic, all of them together.
+// ValidateTopic judges the overrides of a topic, each by itself.
 func ValidateTopic(values map[string]string) raftmeta.Item {
 	for _, name := range sorted(values) {
 		if removedTopic[name] != "" {
@@ -52,23 +52,7 @@ func ValidateTopic(values map[string]string) raftmeta.Item {
 		return bad(protocol.InvalidConfig, "Tiered Storage functionality is disabled in the "+
 			"broker. Topic cannot be configured with remote log storage.")
 	}
-	least, most := topicLong(values, "min.compaction.lag.ms"),
-		topicLong(values, "max.compaction.lag.ms")
-	if least > most {
-		return bad(protocol.InvalidConfig, "conflict topic config setting "+
-			"min.compaction.lag.ms ("+strconv.FormatInt(least, 10)+") > "+
-			"max.compaction.lag.ms ("+strconv.FormatInt(most, 10)+")")
-	}
 	return raftmeta.Item{}
-}
-
-func topicLong(values map[string]string, name string) int64 {
-	v, given := values[name]
-	if !given {
-		v = Topic(name).def
-	}
-	n, _ := strconv.ParseInt(strings.TrimSpace(v), 10, 64)
-	return n
 }
 
 // ValidateBroker judges dynamic broker configs, of one broker or of all. What nobody would act

@@ -67,25 +67,44 @@ func TestTopicValuesAsKafkaJudgesThem(t *testing.T) {
 			t.Errorf("%s=%q:\n got  %v %s\n want %s", c[0], c[1], it.Code, it.Message, c[2])
 		}
 	}
-	it := ValidateTopic(map[string]string{"min.compaction.lag.ms": "10",
-		"max.compaction.lag.ms": "5"})
-	if it.Message != "conflict topic config setting min.compaction.lag.ms (10) > "+
-		"max.compaction.lag.ms (5)" {
-		t.Error(it)
+}
+
+func TestCompactionLagsAreHeldAgainstTheBrokers(t *testing.T) {
+	const least, most = "min.compaction.lag.ms", "max.compaction.lag.ms"
+	q, r := world(t), NewResolver(1, map[string]string{"log.cleaner." + least: "10"})
+	one(t, q, raftmeta.SetConfigs{Resources: []raftmeta.ResourceEdits{{
+		Resource: raftmeta.Resource{Type: raftmeta.ResourceBroker},
+		Edits:    []raftmeta.ConfigEdit{{Op: raftmeta.OpSet, Name: "log.cleaner." + most, Value: "20"}}}}})
+	for _, c := range []struct {
+		list    []Wanted
+		refused bool
+	}{
+		{nil, false},
+		{[]Wanted{{most, str("10")}}, false},
+		{[]Wanted{{most, str("9")}}, true},
+		{[]Wanted{{least, str("20")}}, false},
+		{[]Wanted{{least, str("21")}}, true},
+		{[]Wanted{{least, str("1")}, {most, str("2")}}, false},
+	} {
+		_, made := r.PlanTopic(q.Image(), c.list)
+		_, changed := r.PlanReplace(q.Image(), raftmeta.Resource{Type: raftmeta.ResourceTopic, Name: "plain"}, c.list)
+		if made != changed || (made.Code == protocol.InvalidConfig) != c.refused {
+			t.Errorf("%v: %v, %v", c.list, made, changed)
+		}
 	}
 }
 
 func str(s string) *string { return &s }
 
 func TestPlanTopic(t *testing.T) {
-	list, it := NewResolver(1, nil).PlanTopic([]Wanted{{"segment.ms", str(" 5 ")}, {"preallocate", str("TRUE")},
-		{"message.format.version", str("2.8")}})
+	list, it := NewResolver(1, nil).PlanTopic(raftmeta.Empty(), []Wanted{{"segment.ms", str(" 5 ")},
+		{"preallocate", str("TRUE")}, {"message.format.version", str("2.8")}})
 	if it.Code != protocol.None || len(list) != 2 ||
 		list[0] != (raftmeta.Config{Name: "preallocate", Value: "true"}) ||
 		list[1] != (raftmeta.Config{Name: "segment.ms", Value: "5"}) {
 		t.Error(list, it)
 	}
-	_, it = NewResolver(1, nil).PlanTopic([]Wanted{{"retention.ms", nil}})
+	_, it = NewResolver(1, nil).PlanTopic(raftmeta.Empty(), []Wanted{{"retention.ms", nil}})
 	if it != bad(protocol.InvalidConfig, "Null value not supported for topic configs: retention.ms") {
 		t.Error(it)
 	}
