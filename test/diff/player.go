@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"os"
 	"regexp"
 	"strconv"
 	"strings"
@@ -17,6 +18,9 @@ import (
 
 // patience bounds how long an answer, or a state that a scene waits for, may take.
 const patience = 20 * time.Second
+
+// overdue is how long an "answer if any" may take: it was due before it is asked for.
+const overdue = 300 * time.Millisecond
 
 // player plays one scene in one version, over connections of its own.
 type player struct {
@@ -126,13 +130,21 @@ func (p *player) ask(s *script.Step) (string, error) {
 			return "", err
 		}
 	}
-	resp, err := c.Take()
-	if errors.Is(err, wire.ErrClosed) {
+	within := patience
+	if s.IfAny {
+		within = overdue
+	}
+	resp, err := c.TakeWithin(within)
+	if err != nil {
 		_ = c.Close()
 		delete(p.conns, s.Conn)
-		return script.Closed, nil
 	}
-	if err != nil {
+	switch {
+	case errors.Is(err, wire.ErrClosed):
+		return script.Closed, nil
+	case errors.Is(err, os.ErrDeadlineExceeded) && s.IfAny:
+		return script.Unanswered, nil
+	case err != nil:
 		return "", err
 	}
 	answer := p.scope.Show(resp)

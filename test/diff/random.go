@@ -196,6 +196,9 @@ func (e *explorer) play(steps []*script.Step) (*difference, error) {
 			ours += " Late=true"
 		}
 		theirs, ours = essence(theirs), essence(ours)
+		if theirs == script.Unanswered { // Kafka forgets a member's request when its next one comes
+			ours = theirs
+		}
 		if len(players[1].addrs) > 1 {
 			theirs, ours = ofAnyBroker(s, theirs), ofAnyBroker(s, ours)
 		}

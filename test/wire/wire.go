@@ -79,10 +79,13 @@ func ended(err error) error {
 const most = 64 << 20
 
 // Take is the next answer.
-func (c *Conn) Take() (kmsg.Response, error) {
+func (c *Conn) Take() (kmsg.Response, error) { return c.TakeWithin(c.patience) }
+
+// TakeWithin is Take with a patience of its own. After os.ErrDeadlineExceeded the connection is of no use.
+func (c *Conn) TakeWithin(patience time.Duration) (kmsg.Response, error) {
 	req := c.asked[0]
 	c.asked = c.asked[1:]
-	_ = c.SetDeadline(time.Now().Add(c.patience))
+	_ = c.SetDeadline(time.Now().Add(patience))
 	var size [4]byte
 	if _, err := io.ReadFull(c, size[:]); err != nil {
 		return nil, ended(err)

@@ -10,12 +10,14 @@
 //		! later 5: ErrorCode=INVALID_REQUEST      what Millrace answers, and which known difference that is
 //	a: JoinGroup Group=@g &                       on the connection a, without waiting for the answer
 //	a: answer                                     the answer to it
+//	a: answer if any                              the same, where Kafka may have forgotten the request
 //	EndTxn ProducerID=$ProducerID while CONCURRENT    again and again while the answer has that text; or until it has
 //
 // Values are words, "quoted text", [lists] and {Field=value}. @ is a name that no other scene has. $Name is what
 // the last answer that named it said, $Name+1 one more; "as x" behind a request keeps all of its answer's as
-// $x.Name. Records are {values=[a b] pid= epoch= seq= txn=true …}, see batchOf. A field that is not
-// there has the protocol's default, in requests and in answers; Acks is -1.
+// $x.Name. Records are {values=[a b] pid= epoch= seq= txn=true …}, see batchOf; what the consumers of a classic group
+// exchange is {as=subscription Topics=[@t] …} or {as=assignment …}. A field that is not there has the protocol's
+// default, in requests and in answers; Acks is -1.
 //
 // Not its job: connections (test/diff).
 //

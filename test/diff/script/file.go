@@ -41,6 +41,7 @@ type Step struct {
 	API   protocol.Key
 	Send  bool     // without waiting for the answer
 	Take  bool     // the answer to what was sent
+	IfAny bool     // that may never come
 	While []string // an answer with any of these is not the last word
 	Until string
 	As    string
@@ -154,6 +155,7 @@ func parseStep(l string) (*Step, error) {
 		s.Conn, name = conn, r.word()
 	}
 	if s.Take = name == "answer"; s.Take {
+		s.IfAny = strings.HasPrefix(strings.TrimSpace(r.rest), "if any")
 		return s, nil
 	}
 	for s.API = 0; s.API.String() != name; s.API++ {

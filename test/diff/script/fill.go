@@ -113,6 +113,8 @@ func (s *Scope) slice(dst reflect.Value, v value) error {
 		b := []byte(s.text(v.word))
 		var err error
 		switch {
+		case len(v.fields) > 0 && v.fields[0].name == "as":
+			b, err = s.embedded(v.fields[0].word, v.fields[1:])
 		case v.fields != nil:
 			b, err = s.batchOf(v.fields)
 		case v.list != nil: // several batches

@@ -111,3 +111,27 @@ func TestAnswers(t *testing.T) {
 		t.Error("answers are compared wrongly")
 	}
 }
+
+func TestWhatConsumersExchange(t *testing.T) {
+	f, err := Parse("", `== x
+JoinGroup Protocols=[{Metadata={as=subscription Version=1 Topics=[@t]}}]
+SyncGroup GroupAssignment=[{MemberAssignment={as=assignment Topics=[{Topic=@t Partitions=[2 1]}]}}]`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := NewScope("run", 1)
+	join, err := s.Request(f.All[0].Steps[0])
+	var m kmsg.ConsumerMemberMetadata
+	if err != nil || m.ReadFrom(join.(*kmsg.JoinGroupRequest).Protocols[0].Metadata) != nil ||
+		m.Version != 1 || len(m.Topics) != 1 || m.Topics[0] != s.Prefix+"t" {
+		t.Fatalf("%+v, %v", m, err)
+	}
+	sync, err := s.Request(f.All[0].Steps[1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	answer := &kmsg.SyncGroupResponse{MemberAssignment: sync.(*kmsg.SyncGroupRequest).GroupAssignment[0].MemberAssignment}
+	if got := s.Show(answer); got != "MemberAssignment={Topics=[{Topic=@t Partitions=[1 2]}]}" {
+		t.Error(got)
+	}
+}

@@ -18,6 +18,9 @@ import (
 // Closed is what a connection answers that is closed instead.
 const Closed = "closed"
 
+// Unanswered stands for an "answer if any" that does not come.
+const Unanswered = "unanswered"
+
 // Show is an answer as text.
 func (s *Scope) Show(resp kmsg.Response) string {
 	if r, is := resp.(*kmsg.ApiVersionsResponse); is {
@@ -136,7 +139,7 @@ func (s *Scope) showText(name, text string) string {
 	text = strings.ReplaceAll(text, s.Prefix, "@")
 	text = cluster.ReplaceAllString(text, "cluster id CLUSTER")
 	text = uuid.ReplaceAllStringFunc(text, func(id string) string { return s.named("uuid", id) })
-	if name == "MemberID" && base64.MatchString(text) {
+	if (name == "MemberID" || name == "LeaderID") && base64.MatchString(text) {
 		text = s.named("uuid", text)
 	}
 	if text == "" || strings.ContainsAny(text, " []{}=\"") {
@@ -148,9 +151,11 @@ func (s *Scope) showText(name, text string) string {
 // showList sorts what it shows: Kafka's own order is that of its hash maps.
 func (s *Scope) showList(name string, f reflect.Value) string {
 	if b, is := f.Interface().([]byte); is {
-		switch {
+		switch a, assigns := s.assignment(b); {
 		case name == "RecordBatches", name == "Records":
 			return s.showBatches(b)
+		case assigns:
+			return s.showField(name, reflect.ValueOf(a))
 		case bytes.ContainsFunc(b, func(r rune) bool { return r > unicode.MaxASCII || !unicode.IsPrint(r) }):
 			return "0x" + hex.EncodeToString(b)
 		}
