@@ -49,7 +49,9 @@ type effect struct {
 }
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(300) // disks are on the heap, and die with their rigs
+	// Disks are on the heap, and die with their rigs. A heap that shrank with them would be faulted in again and again.
+	debug.SetGCPercent(-1)
+	debug.SetMemoryLimit(2 << 30)
 	os.Exit(m.Run())
 }
 

@@ -86,6 +86,8 @@ type brokerRun struct {
 	tight  bool // the disk is nearly full, or was ten seconds ago
 	hungry bool // a request was refused for want of space, and none has been taken since
 
+	inflated map[string][]byte // records, by all bytes of their batch
+
 	fs      *vfs.Faults
 	trouble *disorder // ordered in this life
 
@@ -145,7 +147,7 @@ func (b *brokerRun) check(ok bool, format string, args ...any) {
 func newBrokerRun(o Broker) *brokerRun {
 	w := New(o.Seed)
 	b := &brokerRun{o: o, w: w, rng: w.Rand(), fs: vfs.Faulty(w.Disk), moves: newMoves(o.Seed),
-		little: newLittle(o.Seed)}
+		little: newLittle(o.Seed), inflated: map[string][]byte{}}
 	b.fs.Sleep = func(time.Duration) {}
 	if b.rng.IntN(5) == 0 {
 		b.durability = segment.Write

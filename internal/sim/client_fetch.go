@@ -219,7 +219,7 @@ func (b *brokerRun) records(p *dataPart, at int64, r *kmsg.FetchResponseTopicPar
 			p, at, v.BaseOffset(), v.NextOffset())
 		b.check(v.NextOffset() <= r.HighWatermark, "%v: batch %d…%d beyond the high watermark %d", p,
 			v.BaseOffset(), v.NextOffset(), r.HighWatermark)
-		it := v.Records(plainOf(v))
+		it := v.Records(b.plainOnce(v))
 		for it.Next() {
 			p.read(b, &it.Record, "fetch")
 			b.w.Tally[Consumed]++
@@ -228,6 +228,19 @@ func (b *brokerRun) records(p *dataPart, at int64, r *kmsg.FetchResponseTopicPar
 		at = v.NextOffset()
 	}
 	return at
+}
+
+// plainOnce is plainOf for clients that read the same batches again and again.
+func (b *brokerRun) plainOnce(v batch.View) []byte {
+	if v.Codec() == batch.None {
+		return plainOf(v)
+	}
+	plain, known := b.inflated[string(v)]
+	if !known {
+		plain = plainOf(v)
+		b.inflated[string(v)] = plain
+	}
+	return plain
 }
 
 func (c *simConsumer) listOffsets() {

@@ -14,7 +14,9 @@ import (
 var seeds = flag.Int("seeds", 160, "how many seeds to simulate; test/sim runs more")
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(300) // as test/sim does: disks are on the heap, and die with their runs
+	// Disks are on the heap, and die with their runs. A heap that shrank with them would be faulted in again and again.
+	debug.SetGCPercent(-1)
+	debug.SetMemoryLimit(2 << 30)
 	os.Exit(m.Run())
 }
 
