@@ -40,7 +40,8 @@ appender.s.layout.pattern=[%d] %p %m (%c)%n
 
 // Jars is the class path of one Kafka release.
 type Jars struct {
-	home string
+	home    string
+	classes string // an option that has a tool's JVM take them from a cache, or ""
 }
 
 // Fetch resolves the jars of Version into cache/kafka-VERSION, once.
@@ -86,9 +87,28 @@ func (j *Jars) Logging() string {
 
 // Tool is one of Kafka's command line tools, by class, in a JVM tuned to start quickly.
 func (j *Jars) Tool(ctx context.Context, class string, args ...string) *exec.Cmd {
-	argv := append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m",
-		j.Logging(), "-cp", j.Classpath(), class}, args...)
-	return exec.CommandContext(ctx, "java", argv...)
+	argv := []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", j.Logging(), "-cp", j.Classpath()}
+	if j.classes != "" {
+		argv = append(argv, j.classes)
+	}
+	return exec.CommandContext(ctx, "java", slices.Concat(argv, []string{class}, args)...)
+}
+
+// CacheClasses takes some seconds and halves the start of each Tool after it (JEP 514). It has a tool load its
+// classes and ask a port at which nobody listens.
+func (j *Jars) CacheClasses(ctx context.Context) error {
+	file := filepath.Join(j.home, "tools.aot")
+	if err := os.RemoveAll(file); err != nil { // it is good for one JDK only
+		return err
+	}
+	training := Jars{j.home, "-XX:AOTCacheOutput=" + file}
+	out, _ := training.Tool(ctx, "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
+		"--bootstrap-server", "127.0.0.1:1", "--timeout", "200", "--list").CombinedOutput()
+	if _, err := os.Stat(file); err != nil {
+		return fmt.Errorf("kafka: cache classes: %w\n%s", err, out)
+	}
+	j.classes = "-XX:AOTCache=" + file
+	return nil
 }
 
 // MoreListeners in Options.Extra names listeners beside the usual ones. Kafka itself passes it over.

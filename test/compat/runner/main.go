@@ -184,6 +184,11 @@ func (c *campaign) install(ctx context.Context, oracle bool) error {
 			return err
 		}
 	}
+	if c.wanted("java-tools") {
+		if err := t.jars.CacheClasses(ctx); err != nil {
+			return err
+		}
+	}
 	if members {
 		if err := t.installMember(ctx); err != nil {
 			return err
