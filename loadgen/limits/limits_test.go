@@ -13,18 +13,29 @@ import (
 	"millrace/loadgen/result"
 )
 
+// measureUpTo measures with twice the time until a figure is reached: on a busy host the first probe, which touches
+// fresh memory, can use up all of it.
+func measureUpTo(t *testing.T, key string, o Options) *Limits {
+	for ; ; o.Budget *= 2 {
+		begin := time.Now()
+		l, err := Measure(t.Context(), o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(begin); took > o.Budget+17*time.Second {
+			t.Errorf("took %v with a budget of %v", took, o.Budget)
+		}
+		if _, reached := l.Figure(key); reached || o.Budget > 20*time.Second {
+			return l
+		}
+	}
+}
+
 func TestMeasure(t *testing.T) {
 	dir := t.TempDir()
 	var said []string
-	begin := time.Now()
-	l, err := Measure(context.Background(), Options{Dir: dir, Budget: 3 * time.Second, Rounds: 1,
+	l := measureUpTo(t, "pipe", Options{Dir: dir, Budget: 3 * time.Second, Rounds: 1,
 		Progress: func(what string) { said = append(said, what) }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if took := time.Since(begin); took > 20*time.Second {
-		t.Errorf("took %v with a budget of 3 s", took)
-	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("left in the directory: %v, %v", left, err)
 	}
@@ -43,7 +54,7 @@ func TestMeasure(t *testing.T) {
 	}
 	for _, key := range []string{"memcpy.4K", "crc32c.16K", "syscall", "fault", "futex", "pipe"} {
 		if !seen[key] {
-			t.Errorf("%s was not measured: %v", key, l.Skipped)
+			t.Fatalf("%s was not measured: %v", key, l.Skipped)
 		}
 	}
 	for key, most := range map[string]float64{"syscall": 1e6, "fault": 1e7, "futex": 1e5, "pipe": 1e5} {
