@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"syscall"
@@ -51,7 +52,7 @@ type effect struct {
 func TestMain(m *testing.M) {
 	// Disks are on the heap, and die with their rigs. A heap that shrank with them would be faulted in again and again.
 	debug.SetGCPercent(-1)
-	debug.SetMemoryLimit(2 << 30)
+	debug.SetMemoryLimit(max(2<<30, int64(runtime.GOMAXPROCS(0))<<28)) // each processor has a disk in use
 	os.Exit(m.Run())
 }
 

@@ -16,7 +16,7 @@ var seeds = flag.Int("seeds", 160, "how many seeds to simulate; test/sim runs mo
 func TestMain(m *testing.M) {
 	// Disks are on the heap, and die with their runs. A heap that shrank with them would be faulted in again and again.
 	debug.SetGCPercent(-1)
-	debug.SetMemoryLimit(2 << 30)
+	debug.SetMemoryLimit(max(2<<30, int64(runtime.GOMAXPROCS(0))<<28)) // each processor has a disk in use
 	os.Exit(m.Run())
 }
 
