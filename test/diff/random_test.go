@@ -1,7 +1,7 @@
 package main
 
 import (
-	"strings"
+	"slices"
 	"testing"
 
 	"millrace/bench/workspace"
@@ -29,7 +29,8 @@ func TestRandomScenes(t *testing.T) {
 		if err != nil || len(scene.Steps) <= drawnLines {
 			t.Fatalf("%s: %+v, %v", path, scene, err)
 		}
-		if strings.HasSuffix(path, "rebalances.txt") { // only pauses put its requests in order: not for a busy machine
+		// Whether such an answer comes is told by the clock: not for a busy machine.
+		if slices.ContainsFunc(scene.Steps, func(s *script.Step) bool { return s.IfAny }) {
 			continue
 		}
 		if err := e.template(t.Context(), path, 1, 1); err != nil || len(e.told) > 0 {
