@@ -41,10 +41,7 @@ type rolling struct {
 func threeBrokers(t *tools, work string, apache, aided bool) *broker {
 	r := &rolling{Cluster: &brokers.Cluster{Program: filepath.Join(t.repo, "bin/millrace"), Dir: work,
 		Settings: map[string]string{"min.insync.replicas": "2", "log.cleaner.backoff.ms": "1000",
-			"group.initial.rebalance.delay.ms": "0",
-			// A session begins anew with each coordinator, so that a longer one would never end here.
-			"group.share.min.heartbeat.interval.ms": "500", "group.share.heartbeat.interval.ms": "500",
-			"group.share.min.session.timeout.ms": "6000", "group.share.session.timeout.ms": "6000"}}}
+			"group.initial.rebalance.delay.ms": "0"}}}
 	maps.Copy(r.Settings, soon)
 	r.Add(brokers.Founders).Nodes[1].Args = []string{"--io", "epoll"}
 	b := &broker{what: "three brokers of millrace, restarted in turn", logDir: filepath.Join(r.Nodes[0].Data, "log"),

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"flag"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -74,25 +76,18 @@ func realMain(ctx context.Context) error {
 		return err
 	}
 	list := targets(t, work, *against, *bootstrap, !*unaided)
-	base.broker = list[0]
 	if err := base.install(ctx, *against == "kafka" || *against == "kafka-cluster"); err != nil {
 		return err
 	}
 	start := time.Now()
-	if *bootstrap == "" && base.securityWanted() {
-		base.security(ctx, work, *against)
-	}
 	if *only != "" && !slices.ContainsFunc(base.only, func(name string) bool { return !securityPart(name) }) {
 		list = nil
 	}
-	for i, b := range list {
-		c := base
-		c.broker = b
-		if i > 0 {
-			c.suffix, c.essential = " epoll", "1"
+	base.runAll(ctx, list, func(c campaign) {
+		if *bootstrap == "" && c.securityWanted() {
+			c.security(ctx, work, *against)
 		}
-		c.run(ctx)
-	}
+	})
 	base.report.table()
 	passed, failed := base.report.count()
 	fmt.Printf("\n%.0f s; logs in %s\n%d passed, %d failed\n",
@@ -101,6 +96,31 @@ func realMain(ctx context.Context) error {
 		return fmt.Errorf("compat: failed")
 	}
 	return nil
+}
+
+// runAll gives the first broker every case. That is mostly waiting, for sessions and locks to end, so the secured
+// brokers and the other engine have their turns beside it. What they report is printed afterwards.
+func (c campaign) runAll(ctx context.Context, brokers []*broker, security func(campaign)) {
+	if len(brokers) == 0 {
+		security(c)
+		return
+	}
+	var said bytes.Buffer
+	var done sync.WaitGroup
+	beside := c
+	beside.report = &report{out: &said}
+	done.Go(func() {
+		security(beside)
+		for _, b := range brokers[1:] {
+			beside.broker, beside.suffix, beside.essential = b, " epoll", "1"
+			beside.run(ctx)
+		}
+	})
+	c.broker = brokers[0]
+	c.run(ctx)
+	done.Wait()
+	_, _ = said.WriteTo(c.report.out)
+	c.report.results = append(c.report.results, beside.report.results...)
 }
 
 // places are the cache, with an empty directory for logs, and a temporary directory.
@@ -117,10 +137,13 @@ func places() (*tools, string, error) {
 	return t, w.Work, os.MkdirAll(logs, 0o755)
 }
 
-// soon are settings with which groups notice within seconds that a member is gone.
+// soon are settings with which groups notice within seconds that a member is gone. A session begins anew with each
+// coordinator, so among brokers that are restarted in turn a longer one would never end.
 var soon = map[string]string{
 	"group.consumer.min.heartbeat.interval.ms": "500", "group.consumer.heartbeat.interval.ms": "500",
 	"group.consumer.min.session.timeout.ms": "6000", "group.consumer.session.timeout.ms": "6000",
+	"group.share.min.heartbeat.interval.ms": "500", "group.share.heartbeat.interval.ms": "500",
+	"group.share.min.session.timeout.ms": "6000", "group.share.session.timeout.ms": "6000",
 	"group.streams.min.heartbeat.interval.ms": "500", "group.streams.heartbeat.interval.ms": "500",
 	"group.streams.min.session.timeout.ms": "6000", "group.streams.session.timeout.ms": "6000",
 	"group.streams.initial.rebalance.delay.ms": "500",
@@ -211,7 +234,7 @@ func (c *campaign) wanted(client string) bool {
 
 // run drives every suite against one broker.
 func (c *campaign) run(ctx context.Context) {
-	fmt.Printf("\nagainst %s\n", c.broker.what)
+	fmt.Fprintf(c.report.out, "\nagainst %s\n", c.broker.what)
 	if err := c.broker.start(ctx); err != nil {
 		c.verdict("broker"+c.suffix, "start", err, 0)
 		return

@@ -193,7 +193,7 @@ func (c campaign) security(ctx context.Context, work, against string) {
 }
 
 func (s *secured) run(ctx context.Context) error {
-	fmt.Printf("\nagainst %s with TLS, SASL and ACLs\n", s.broker.what)
+	fmt.Fprintf(s.report.out, "\nagainst %s with TLS, SASL and ACLs\n", s.broker.what)
 	if err := s.broker.start(ctx); err != nil {
 		return err
 	}
