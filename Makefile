@@ -1,6 +1,7 @@
-# Every go command needs this flag: giouring pulls syscall.munmap by linkname
-# (docs/decisions/0001-giouring-linkname.md). No cgo: one static binary.
-export GOFLAGS := -ldflags=-checklinkname=0
+# Every go command needs -checklinkname=0: giouring pulls syscall.munmap by linkname
+# (docs/decisions/0001-giouring-linkname.md). With -trimpath for all of them, programs and tests share what is
+# compiled, and so do clones. No cgo: one static binary.
+export GOFLAGS := -trimpath -ldflags=-checklinkname=0
 export CGO_ENABLED := 0
 
 # The standard library is part of the program, and so are its vulnerabilities. An older go command fetches this
@@ -53,7 +54,7 @@ help: ## show this list
 		awk -F ':.*## ' '{n = split($$1, t, " "); for (i = 1; i <= n; i++) printf "  make %-16s %s\n", t[i], $$2}'
 
 build: ## build bin/millrace and bin/loadgen
-	go build -trimpath -o bin/ ./cmd/...
+	go build -o bin/ ./cmd/...
 
 run: build ## build and start the broker: Kafka on 127.0.0.1:9092, admin on 127.0.0.1:9644, data in ./data
 	@exec ./bin/millrace serve $(ARGS)
@@ -65,7 +66,7 @@ test: build ## format, vet, house rules, unit tests, simulation, commands of the
 	@bad=$$(gofmt -l $$(git ls-files '*.go' 2>/dev/null || find . -name '*.go')); \
 		if [ -n "$$bad" ]; then echo "gofmt -w these:"; echo "$$bad"; exit 1; fi
 	go vet ./...
-	go test -count=1 -p $(JOBS) -timeout 15m $(LONGEST) ./...
+	go test -vet=off -count=1 -p $(JOBS) -timeout 15m $(LONGEST) ./...
 	NOBUILD=1 ./test/compat/run.sh -only franz-go,sarama,kafka-go
 
 .PHONY: kafka-jars
@@ -74,7 +75,7 @@ kafka-jars: ## fetch Apache Kafka by Maven: make test then also compares request
 
 .PHONY: dist packages site test-deploy
 dist: ## both programs for each of ARCHS, in bin/linux-ARCH: what images and packages are made of
-	for arch in $(ARCHS); do GOOS=linux GOARCH=$$arch go build -trimpath -o bin/linux-$$arch/ ./cmd/... || exit; done
+	for arch in $(ARCHS); do GOOS=linux GOARCH=$$arch go build -o bin/linux-$$arch/ ./cmd/... || exit; done
 
 packages: build dist ## Debian and RPM packages with unit, manual pages and completions, in bin/packages
 	NFPM="$(NFPM)" examples/deploy/package/build.sh $(ARCHS)

@@ -15,7 +15,7 @@ case " $* ${BROKER:-}" in
 *-broker*|*-bootstrap*) ;;
 *) [ -n "${BOOTSTRAP:-}${BROKER:-}" ] || [ -n "${NOBUILD:-}" ] || make -s build ;;
 esac
-export GOFLAGS=-ldflags=-checklinkname=0
+export GOFLAGS='-trimpath -ldflags=-checklinkname=0'
 mkdir -p .cache/compat
 go build -o .cache/compat/runner ./test/compat/runner
 exec .cache/compat/runner "$@"

@@ -119,8 +119,7 @@ type program struct {
 func (c *campaign) shell(dir, command string) *program {
 	x := &program{cmd: exec.Command("bash", "-c", command)}
 	x.cmd.Dir = dir
-	// The examples are modules of their own, whatever flags this one needs.
-	x.cmd.Env = append(os.Environ(), "BOOTSTRAP_SERVERS="+c.broker.addr, "GOFLAGS=", "GOWORK=off")
+	x.cmd.Env = slices.Concat(os.Environ(), ownModule, []string{"BOOTSTRAP_SERVERS=" + c.broker.addr})
 	x.cmd.Stdout, x.cmd.Stderr = &x.out, &x.errors
 	x.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	return x

@@ -131,12 +131,16 @@ func (t *tools) installKcat(ctx context.Context) error {
 	return err
 }
 
+// ownModule is the environment for another Go module: none of the flags that this one needs, but the one with which
+// the standard library is compiled already.
+var ownModule = []string{"GOFLAGS=-trimpath", "GOWORK=off"}
+
 // installGo builds the suites of the Go clients, a module of their own.
 func (t *tools) installGo(ctx context.Context) error {
 	t.gosuite = filepath.Join(t.cache, "goclients")
 	cmd := exec.CommandContext(ctx, "go", "build", "-o", t.gosuite, ".")
 	cmd.Dir = filepath.Join(t.repo, "test/compat/goclients")
-	cmd.Env = append(os.Environ(), "GOFLAGS=", "GOWORK=off")
+	cmd.Env = append(os.Environ(), ownModule...)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Run(); err != nil {
