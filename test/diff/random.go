@@ -89,7 +89,11 @@ func drawn(path string, seed uint64, lines int) (*script.Scene, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := script.Parse(path, script.Draw(string(template), lines, rand.New(rand.NewPCG(seed, 0))))
+	common, err := os.ReadFile(filepath.Join(filepath.Dir(path), "common.lets"))
+	if err != nil {
+		return nil, err
+	}
+	f, err := script.Parse(path, script.Draw(string(common)+string(template), lines, rand.New(rand.NewPCG(seed, 0))))
 	if err != nil {
 		return nil, err
 	}
