@@ -20,11 +20,12 @@ var (
 const stepsPerRestart, stepsPerRotation = 12, 3
 
 // withRestarts puts some between the steps of a scene, but not where Kafka's answers change, too: a classic group is
-// not stored behind its JoinGroup, and any Heartbeat is taken while groups load.
+// not stored behind its JoinGroup, any Heartbeat is taken while groups load, and a share session is lost.
 func (s *side) withRestarts(steps []*script.Step, seed uint64) (all []*script.Step) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for i, step := range steps {
-		if i > 0 && steps[i-1].API != protocol.JoinGroup && step.API != protocol.Heartbeat && !waits(step) {
+		changes := step.API == protocol.Heartbeat || strings.Contains(step.Text, "ShareSessionEpoch=")
+		if i > 0 && steps[i-1].API != protocol.JoinGroup && !changes && !waits(step) {
 			if rng.IntN(stepsPerRestart) == 0 {
 				all = append(all, restarting)
 			}
