@@ -30,6 +30,9 @@ type reader struct {
 	waits   int                            // requests that are not answered
 	life    int                            // requests of an earlier one mean nothing
 
+	offers []string // classic: its assignors, in its order. All have the same: a load forgets those not in use
+	chosen *string  // the one that it was told to use
+
 	instance *string       // of a static one
 	until    clock.Instant // it reads no longer without an answer
 }
@@ -121,6 +124,7 @@ func (w *rolled) anew(p *reader) {
 	w.say("%s starts: classic %v, static %v, cooperative %v", p.name, p.classic, p.instance != nil, w.cooperative)
 	p.life++
 	p.id, p.epoch, p.has, p.joined, p.leads, p.again, p.waits = "", 0, nil, false, nil, false, 0
+	p.offers = [][]string{{"dealt", "other"}, {"other", "dealt"}}[w.r.IntN(2)]
 	if !p.classic {
 		p.id = fmt.Sprint(p.name, "-", p.life)
 	}
@@ -166,8 +170,8 @@ func (w *rolled) next(p *reader) {
 		w.c.ConsumerHeartbeat(w.now, w.token(p), consumer.Client{ID: p.name}, w.heartbeat(p), &w.out)
 	case p.epoch > 0 && p.joined:
 		r := kmsg.NewPtrSyncGroupRequest()
-		r.Version, r.Group, r.MemberID, r.Generation = 3, "g", p.id, p.epoch
-		r.InstanceID, r.GroupAssignment = p.instance, deal(p.leads)
+		r.Version, r.Group, r.MemberID, r.Generation = 5, "g", p.id, p.epoch
+		r.InstanceID, r.GroupAssignment, r.ProtocolType, r.Protocol = p.instance, deal(p.leads), new("consumer"), p.chosen
 		w.c.Sync(w.now, w.token(p), r, &w.out)
 	case p.epoch > 0:
 		r := kmsg.NewPtrHeartbeatRequest()
@@ -179,7 +183,9 @@ func (w *rolled) next(p *reader) {
 		r.InstanceID, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = p.instance, int32(readerSession.Milliseconds()), 20_000
 		says := kmsg.ConsumerMemberMetadata{Version: 1, Topics: []string{"t"},
 			OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "t", Partitions: p.has}}}
-		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "dealt", Metadata: says.AppendTo(nil)}}
+		for _, name := range p.offers {
+			r.Protocols = append(r.Protocols, kmsg.JoinGroupRequestProtocol{Name: name, Metadata: says.AppendTo(nil)})
+		}
 		w.c.Join(w.now, w.token(p), client, r, &w.out)
 	}
 	w.take()
@@ -303,11 +309,14 @@ func (w *rolled) answered(q *question, resp kmsg.Response) {
 		case protocol.MemberIdRequired:
 			p.id = x.MemberID
 		case protocol.None:
-			p.id, p.epoch, p.joined, p.leads = x.MemberID, x.Generation, true, x.Members
+			p.id, p.epoch, p.joined, p.leads, p.chosen = x.MemberID, x.Generation, true, x.Members, x.Protocol
 		}
 	case *kmsg.SyncGroupResponse:
 		code = protocol.Code(x.ErrorCode)
 		p.joined = code != protocol.None
+		if code == protocol.None && *x.Protocol != *p.chosen {
+			code = protocol.InconsistentGroupProtocol
+		}
 		if code == protocol.None {
 			p.synced(x.MemberAssignment)
 		}
@@ -353,6 +362,9 @@ func (w *rolled) obey(q *question, code protocol.Code) {
 			p.until = q.sent.Add(readerSession)
 		}
 	case protocol.UnknownMemberId, protocol.FencedMemberEpoch, protocol.GroupIdNotFound, protocol.IllegalGeneration:
+		if code == protocol.GroupIdNotFound && p.epoch == 0 {
+			w.fail("%s is not let in", p.name)
+		}
 		p.epoch, p.has = 0, nil
 		if p.classic && code != protocol.IllegalGeneration {
 			p.id = ""

@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/group/consumer"
@@ -72,7 +74,12 @@ func (g *group) upgrade(t *consumer.Turn) (why string) {
 			info.Instance = *m.instance
 		}
 		for _, p := range m.protocols {
-			info.Classic.Protocols = append(info.Classic.Protocols, record.Protocol{Name: p.name, Metadata: p.metadata})
+			at := len(info.Classic.Protocols)
+			if p.name == *chosen { // it was told this one, and from now on its SyncGroup must name its first
+				at = 0
+			}
+			offer := record.Protocol{Name: p.name, Metadata: p.metadata}
+			info.Classic.Protocols = slices.Insert(info.Classic.Protocols, at, offer)
 		}
 		heard = append(heard, consumer.Heard{ID: m.id, Info: info, Assignment: m.assignment})
 	}
@@ -95,8 +102,9 @@ func (s *consumers) downgrade(epoch int32) {
 		Version: groupValueVersion, ProtocolType: consumerType, Generation: epoch,
 		Protocol: &chosen, CurrentStateTimestamp: c.now.Wall,
 	}
-	if s.group.Epoch() == epoch && s.group.State() == consumer.Stable { // a static member came back, and nothing else
-		v.Leader = &members[0].ID
+	toldOther := func(m *consumer.Member) bool { return m.Info.Classic.Protocols[0].Name != chosen }
+	if s.group.Epoch() == epoch && s.group.State() == consumer.Stable && !slices.ContainsFunc(members, toldOther) {
+		v.Leader = &members[0].ID // a static member came back, and nothing else
 	}
 	for _, m := range members {
 		r := kmsg.NewGroupMetadataValueMember()

@@ -75,6 +75,8 @@ func (c *Coordinator) syncing(req *kmsg.SyncGroupRequest) (*group, *member, prot
 		return nil, nil, code
 	case req.Generation != g.generation:
 		return nil, nil, protocol.IllegalGeneration
+	case g.state == PreparingRebalance && g.prev == PreparingRebalance:
+		// It was restored so (I10), maybe of a consumer group, where each member is told a protocol of its own.
 	case req.ProtocolType != nil && g.protocolType != "" && *req.ProtocolType != g.protocolType,
 		req.Protocol != nil && g.protocol != nil && *req.Protocol != *g.protocol:
 		return nil, nil, protocol.InconsistentGroupProtocol

@@ -206,11 +206,11 @@ func (t *Turn) SyncClassic(r *kmsg.SyncGroupRequest) *kmsg.SyncGroupResponse {
 		switch {
 		case r.Generation != now.Epoch:
 			code = protocol.IllegalGeneration
+		case now.Epoch < t.g.TargetEpoch() && now.State != record.Unrevoked:
+			code = protocol.RebalanceInProgress // whatever it names: two conversions may have taken what it was told
 		case r.ProtocolType != nil && *r.ProtocolType != ProtocolType,
 			r.Protocol != nil && *r.Protocol != m.Info.Classic.Protocols[0].Name:
 			code = protocol.InconsistentGroupProtocol
-		case now.Epoch < t.g.TargetEpoch() && now.State != record.Unrevoked:
-			code = protocol.RebalanceInProgress
 		}
 	}
 	if code != protocol.None {

@@ -9,7 +9,7 @@ import (
 // Heard is a member of a classic group that becomes a consumer group.
 type Heard struct {
 	ID         string
-	Info       *record.Member // with Classic; Topics are still to be read
+	Info       *record.Member // with Classic, the group's protocol first if it has that; Topics are still to be read
 	Assignment []byte
 }
 
@@ -21,8 +21,7 @@ const cooperativeSticky = "cooperative-sticky"
 func (t *Turn) Convert(generation int32, assignor string, stable bool, members []Heard) (why string) {
 	claims := make([]*owned, len(members))
 	for i, m := range members {
-		subscription, _ := m.Info.Classic.Metadata(assignor)
-		metadata, subscribed := protocol.Subscription(subscription)
+		metadata, subscribed := protocol.Subscription(m.Info.Classic.Protocols[0].Metadata)
 		assigned, readable := protocol.Assignment(m.Assignment)
 		if !subscribed || !readable {
 			return "a member's subscription or assignment cannot be read"
@@ -36,7 +35,7 @@ func (t *Turn) Convert(generation int32, assignor string, stable bool, members [
 				list = append(list, assign.TopicPartitions{Topic: id, Partitions: a.Partitions})
 			}
 		}
-		free := assign.Normalize(list).Keep(t.g.unowned) // two leaders may have been at work: I1
+		free := assign.Normalize(list).Keep(t.vacant) // two leaders may have been at work: I1
 		m.Info.Topics = topicSet(metadata.Topics)
 		update(&m.Info.Rack, metadata.Rack)
 		t.set(record.KindMember, m.ID, own(m.Info))
@@ -45,7 +44,7 @@ func (t *Turn) Convert(generation int32, assignor string, stable bool, members [
 		claims[i] = t.ownedClassic(&metadata)
 	}
 	for i, m := range members { // a cooperative member reads on while it joins, whatever became of its assignment
-		if more := claims[i].Keep(t.g.unowned); len(more) > 0 {
+		if more := claims[i].Keep(t.vacant); len(more) > 0 {
 			t.grant(m.ID, t.had(m.ID).Union(more), generation)
 			stable = false
 		}
@@ -53,14 +52,33 @@ func (t *Turn) Convert(generation int32, assignor string, stable bool, members [
 	epoch := record.GroupEpoch{Epoch: generation, Hash: t.hash()}
 	if !stable {
 		epoch.Epoch++
+	} else if !t.allOwned() {
+		epoch.Hash = 0 // the leader would have noticed new partitions: now the join does, as any change of topics
 	}
 	t.set(record.KindGroupEpoch, "", &epoch)
-	t.set(record.KindTargetEpoch, "", &record.TargetEpoch{Epoch: generation})
+	if generation > 0 { // else there are no targets yet, and the first ones come with the join
+		t.set(record.KindTargetEpoch, "", &record.TargetEpoch{Epoch: generation})
+	}
 	return ""
 }
 
-func (g *Group) unowned(topic protocol.TopicID, partition int32) bool {
-	return g.owners[place{topic, partition}] == 0
+// vacant says that nobody has a partition, and that it is there: a topic may have been made anew with fewer.
+func (t *Turn) vacant(topic protocol.TopicID, partition int32) bool {
+	_, count, _ := t.Topics.ByID(topic)
+	return 0 <= partition && partition < count && t.g.owners[place{topic, partition}] == 0
+}
+
+// allOwned says that each partition of the subscribed topics is with a member.
+func (t *Turn) allOwned() bool {
+	for name := range t.g.names {
+		id, count, _ := t.Topics.ByName(name)
+		for n := range count {
+			if t.g.owners[place{id, n}] == 0 {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 func (t *Turn) grant(id string, partitions assign.Assignment, epoch int32) {
