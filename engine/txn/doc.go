@@ -48,8 +48,8 @@
 // Invariants:
 //
 //	I1  Each token gets exactly one reply.
-//	I2  A state is what the last durable record says: loading the log gives what is in memory, but
-//	    for the epoch before the present one, which records do not have.
+//	I2  A state is what the last durable record says: loading the log gives what is in memory. Only
+//	    values of version 0 have no room for all of it.
 //	I3  A producer id with an epoch is given to one client alone.
 //	I4  Decided end durable, then the reply, then markers, then all of them written, then Complete.
 //	    While that goes on everything else of the id has to come again, or waits.
@@ -60,5 +60,6 @@
 //	I8  The order of effects depends on the calls only, never on a map's order.
 //
 // Records have Kafka's schemas, byte for byte: TransactionLogKey 0, TransactionLogValue 1, or 0
-// where transaction.version is 0.
+// where transaction.version is 0. Value 1 has a tagged field that came after Kafka 4.3.1: the epoch
+// before the present one.
 package txn

@@ -15,7 +15,7 @@ const (
 	markerCost      = 260
 )
 
-// endRoom is what a record may grow by until its transaction has ended: the next producer id.
+// endRoom is what a record may grow by until its transaction has ended: the next producer id, the last epoch.
 const endRoom = 32
 
 // Memory is what transactions hold, by estimate, and what they may hold.

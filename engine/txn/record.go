@@ -15,6 +15,10 @@ const (
 	valueVersion = 1
 )
 
+// lastEpochTag is the tagged field LastProducerEpoch of the value (KAFKA-20357), which kmsg does not know.
+// Kafka 4.3 passes over it.
+const lastEpochTag = 4
+
 // Upper bounds of a batch's header and of a record's beside key and value.
 const (
 	batchOverhead  = 61
@@ -44,6 +48,9 @@ func (s *state) value(transactionVersion int16) []byte {
 		ClientTransactionVersion: s.version,
 		NextProducerEpoch:        -1,
 	}
+	if s.last != -1 {
+		v.UnknownTags.Set(lastEpochTag, binary.BigEndian.AppendUint16(nil, uint16(s.last)))
+	}
 	if s.status != Empty { // there the list is null
 		v.Topics = make([]kmsg.TxnMetadataValueTopic, len(s.topics))
 		for i, t := range s.topics {
@@ -66,14 +73,32 @@ func idOf(key []byte) (id string, known, ok bool) {
 	return k.TransactionalID, true, ok
 }
 
+// lastEpoch reads the field lastEpochTag; -1 if there is none.
+func lastEpoch(tags *kmsg.Tags) (last int16, ok bool) {
+	last, ok = -1, true
+	tags.Each(func(tag uint32, b []byte) {
+		if tag != lastEpochTag {
+			return
+		}
+		if ok = len(b) == 2; ok {
+			last = int16(binary.BigEndian.Uint16(b))
+		}
+	})
+	return last, ok && last >= -1
+}
+
 // read takes a value. What no coordinator can have written is not ok.
 func read(value []byte) (s state, ok bool) {
 	v := kmsg.NewTxnMetadataValue()
 	if len(value) < 2 || binary.BigEndian.Uint16(value) > valueVersion || v.ReadFrom(value) != nil {
 		return s, false
 	}
+	last, ok := lastEpoch(&v.UnknownTags)
+	if !ok {
+		return s, false
+	}
 	s = state{
-		status: Status(v.State), version: v.ClientTransactionVersion, epoch: v.ProducerEpoch, last: -1,
+		status: Status(v.State), version: v.ClientTransactionVersion, epoch: v.ProducerEpoch, last: last,
 		timeout: v.TimeoutMillis, producer: v.ProducerID, previous: v.PreviousProducerID,
 		next: v.NextProducerID, start: v.StartTimestamp, updated: v.LastUpdateTimestamp,
 	}

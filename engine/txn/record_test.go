@@ -13,7 +13,7 @@ import (
 )
 
 // TestRecordsOfKafka makes the requests that Apache Kafka 4.3.1 got, at the same times, and
-// compares what is in the log afterwards byte by byte.
+// compares what is in the log afterwards byte by byte, but for the field that came after 4.3.1.
 func TestRecordsOfKafka(t *testing.T) {
 	b, err := os.ReadFile("testdata/kafka.txt")
 	if err != nil {
@@ -42,6 +42,12 @@ func TestRecordsOfKafka(t *testing.T) {
 	log := s.log[coord.PartitionOf("fence", stateParts)]
 	if len(log) != len(want) {
 		t.Fatalf("%d records, not %d", len(log), len(want))
+	}
+	for i, last := range []string{"", "", "0000", "0000", "0000", "", "0002", "0002"} {
+		if last != "" { // a third tagged field
+			const two = "0008000000000000002102020002"
+			want[i] = strings.TrimSuffix(want[i], "02"+two) + "03" + two + "0402" + last
+		}
 	}
 	for i, r := range log {
 		if got := hex.EncodeToString(r.Key) + " " + hex.EncodeToString(r.Value); got != want[i] {
@@ -72,12 +78,13 @@ func TestValues(t *testing.T) {
 		{state{status: CompleteCommit, version: 2, timeout: 60000, producer: 2000, previous: 1000, next: -1, start: at + 1, updated: at + 3}, 2,
 			"000100000000000007d000000000ea6004010000018bcfe568030000018bcfe5680102000800000000000003e802020002"},
 	} {
+		c.s.last = -1
 		got := c.s.value(c.version)
 		if hex.EncodeToString(got) != c.want {
 			t.Errorf("%+v\n%x\n%s", c.s, got, c.want)
 		}
 		back, ok := read(got)
-		if c.s.last = -1; c.version < 1 { // what has no place there
+		if c.version < 1 { // what has no place there
 			c.s.previous, c.s.version = -1, 0
 		}
 		if !ok || !reflect.DeepEqual(back, c.s) {
@@ -99,6 +106,10 @@ func TestBadRecords(t *testing.T) {
 		edit(&s)
 		return s.value(epochBump)
 	}
+	lastOf := func(field ...byte) []byte { // other length and bytes of the field at the end, lastEpochTag
+		v := good.value(epochBump)
+		return append(v[:len(v)-3], field...)
+	}
 	s := newStage(t, Defaults())
 	p := coord.PartitionOf("x", stateParts)
 	s.c.Unload(s.now, p, &s.out)
@@ -107,7 +118,8 @@ func TestBadRecords(t *testing.T) {
 		{}, {0}, {0, 2, 0}, {0, 1, 0}, edited(func(s *state) { s.status = Dead }), edited(func(s *state) { s.status = -1 }),
 		edited(func(s *state) { s.producer = -1 }), edited(func(s *state) { s.epoch = -1 }), edited(func(s *state) { s.timeout = -1 }),
 		edited(func(s *state) { s.topics[1].name = "t" }), edited(func(s *state) { s.topics[1].name = "" }),
-		edited(func(s *state) { s.topics[1].parts = []int32{-1} }),
+		edited(func(s *state) { s.topics[1].parts = []int32{-1} }), edited(func(s *state) { s.last = -2 }),
+		lastOf(0), lastOf(1, 0), lastOf(3, 0, 0, 0), lastOf(2, 0),
 	} {
 		bad := s.c.Stats().Bad
 		s.c.Load(p, coord.Entry{Record: Record{Key: key("x"), Value: v}, Producer: coord.NoTransaction})

@@ -306,8 +306,8 @@ func compacted(log []Record, n int) []Record {
 
 // describe is a state in words, without what is not in records.
 func describe(t *transaction) string {
-	line := fmt.Sprintf("%s %v v%d %d/%d prev %d next %d timeout %d start %d updated %d", t.id, t.status, t.version,
-		t.producer, t.epoch, t.previous, t.next, t.timeout, t.start, t.updated)
+	line := fmt.Sprintf("%s %v v%d %d/%d last %d prev %d next %d timeout %d start %d updated %d", t.id, t.status,
+		t.version, t.producer, t.epoch, t.last, t.previous, t.next, t.timeout, t.start, t.updated)
 	for _, in := range t.topics {
 		line += fmt.Sprintf(" %s%v", in.name, in.parts)
 	}

@@ -15,7 +15,7 @@ type state struct {
 	status   Status
 	version  int16 // transaction version that the last request spoke
 	epoch    int16
-	last     int16 // epoch before, which a retried InitProducerId may name; not in the record
+	last     int16 // epoch before, which a retried InitProducerId may name; -1
 	timeout  int32 // ms
 	producer int64
 	previous int64 // producer id of the state before

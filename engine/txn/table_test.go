@@ -170,7 +170,7 @@ func TestInit(t *testing.T) {
 }
 
 // TestInitAgain asks again for a bump whose answer was lost: it is the same, with no bump, until
-// somebody else comes. Over a restart it is not known any more (KAFKA-20357).
+// somebody else comes. So it is after a restart, too (KAFKA-20357).
 func TestInitAgain(t *testing.T) {
 	s := newStage(t, Defaults())
 	first := s.init("x")
@@ -178,7 +178,9 @@ func TestInitAgain(t *testing.T) {
 		if r := s.initAs(5, "x", first, second); r.ErrorCode != 0 || r.ProducerEpoch != first.epoch+1 {
 			t.Fatal(codeOf(r), r.ProducerEpoch)
 		}
+		s.start()
 	}
+	s.init("x")
 	s.start()
 	if got := codeOf(s.initAs(4, "x", first, second)); got != "PRODUCER_FENCED" {
 		t.Fatal(got)
@@ -186,7 +188,6 @@ func TestInitAgain(t *testing.T) {
 	if got := codeOf(s.initAs(3, "x", first, second)); got != "INVALID_PRODUCER_EPOCH" {
 		t.Fatal(got)
 	}
-	s.init("x")
 	if got := codeOf(s.initAs(5, "x", owner{first.producer, first.epoch + 1}, second)); got != "PRODUCER_FENCED" {
 		t.Fatal(got)
 	}
@@ -207,6 +208,7 @@ func TestInitWithNewProducerID(t *testing.T) {
 		if r.ErrorCode != 0 || r.ProducerID == old.producer || r.ProducerEpoch != 0 {
 			t.Fatal(codeOf(r), r.ProducerID, r.ProducerEpoch)
 		}
+		s.start()
 		again := s.initAs(5, "x", old, second) // the answer was lost
 		if as != (again.ErrorCode == 0) || as && again.ProducerID != r.ProducerID {
 			t.Fatal(as, codeOf(again), again.ProducerID)
