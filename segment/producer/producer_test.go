@@ -352,6 +352,7 @@ func TestAwait(t *testing.T) {
 		t.Errorf("an unknown producer that begins at 3: %v", got)
 	}
 	s.Await(7, 0, 0)
+	s.Each(func(i Info) { t.Errorf("nothing was written, and %+v is shown", i) })
 	if got := check(&s, 7, 0, 3, 1, 0).Code; got != OutOfOrder {
 		t.Errorf("sequence 3 before 0: %v", got)
 	}

@@ -102,10 +102,14 @@ type Info struct {
 	TxnStartOffset   int64 // -1: none
 }
 
-// Each calls f for every producer, in order of id.
+// Each calls f for every producer, in order of id. One that is only awaited has written nothing, and is left out.
 func (s *State) Each(f func(Info)) {
 	order := make([]int32, 0, s.Len())
-	s.each(func(i int32) { order = append(order, i) })
+	s.each(func(i int32) {
+		if e := s.at(i); e.first >= 0 || e.txnStart >= 0 {
+			order = append(order, i)
+		}
+	})
 	sort.Slice(order, func(a, b int) bool {
 		return s.at(order[a]).pid < s.at(order[b]).pid
 	})
