@@ -280,7 +280,7 @@ func TestTransactionTimesOut(t *testing.T) {
 	if got := r.stable(c.fd, 0); got != 2 {
 		t.Errorf("last stable offset %d", got)
 	}
-	if code := c.end(true); code != protocol.InvalidTxnState {
+	if code := c.end(true); code != protocol.ProducerFenced {
 		t.Error(code)
 	}
 }

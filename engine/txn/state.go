@@ -155,6 +155,8 @@ func (s *state) end(o owner, commit bool) (proceed bool, code protocol.Code) {
 		return false, protocol.ProducerFenced
 	case retry && commit == (s.status == CompleteCommit):
 		return false, protocol.None
+	case retry && commit: // the coordinator has aborted it: no fault of the client (KAFKA-20785)
+		return false, protocol.ProducerFenced
 	case retry, commit && s.status != Ongoing:
 		return false, protocol.InvalidTxnState
 	}

@@ -55,7 +55,7 @@ func TestEndTxn5(t *testing.T) {
 		Empty:          {pf, its, pf, "NONE CompleteAbort"},
 		Ongoing:        {pf, "NONE CompleteCommit", pf, "NONE CompleteAbort"},
 		CompleteCommit: {none, its, its, "NONE CompleteAbort"},
-		CompleteAbort:  {its, its, none, "NONE CompleteAbort"},
+		CompleteAbort:  {pf, its, none, "NONE CompleteAbort"},
 		PrepareCommit:  {ct, ct, ct, ct},
 		PrepareAbort:   {ct, ct, ct, ct},
 	}
@@ -85,6 +85,22 @@ func TestEndTxn5(t *testing.T) {
 			}
 			s.check()
 		}
+	}
+}
+
+// TestCommitAfterTimeout: a producer that the coordinator has aborted is fenced, which applications get over, as it is
+// with TV1 (KAFKA-20785). So it is when its producer id was replaced by that.
+func TestCommitAfterTimeout(t *testing.T) {
+	for _, epoch := range []int16{0, epochMax} {
+		s := newStage(t, Defaults())
+		as := owner{s.init("x").producer, epoch}
+		s.set("x", func(now *state) { now.epoch = epoch })
+		s.enlist("x", as, false, "t", 0)
+		s.tick(61 * time.Second)
+		if got := codeOf(s.end(5, "x", as, true)); got != "PRODUCER_FENCED" || s.state("x").status != CompleteAbort {
+			t.Errorf("epoch %d: %s, %s", epoch, got, describe(s.state("x")))
+		}
+		s.check()
 	}
 }
 

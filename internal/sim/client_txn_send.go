@@ -160,7 +160,7 @@ func (c *simTxn) ended(r *kmsg.EndTxnResponse) {
 			b.check(next != c.as, "EndTxn of %s: the epoch stays: %v", c.id, next)
 			c.become(next)
 		}
-	case fenced(code), c.modern && c.commit && code == protocol.InvalidTxnState: // it took too long
+	case fenced(code): // it took too long
 		b.w.Tally[Fenced]++
 		c.asks-- // this one did nothing
 		c.lose()

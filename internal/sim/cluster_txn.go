@@ -87,10 +87,6 @@ func (t *transactor) insist(p *modelPart, req kmsg.Request, then func(kmsg.Respo
 		if (req.Key() == int16(protocol.OffsetFetch) || code == protocol.OutOfOrderSequenceNumber) && !current() {
 			code = protocol.NotLeaderOrFollower // generations and leader epochs keep clients away from there
 		}
-		if end, _ := req.(*kmsg.EndTxnRequest); end != nil && end.Commit && t.modern &&
-			code == protocol.InvalidTxnState {
-			code, t.open.fate = protocol.ProducerFenced, abortedTxn // as Kafka says that its coordinator has aborted it
-		}
 		t.unsure = t.unsure || r == nil
 		again := code.Retriable() || code == protocol.ConcurrentTransactions
 		replaced := p.topic == admin.TransactionsTopic && meta.Leader != n.id &&
