@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -167,12 +168,30 @@ func (g *Group) topologyOf(r *Request) (*record.Topology, *refusal) {
 	}
 	sent := topology(r.Topology)
 	if g.topology != nil {
-		if string(record.Encode(sent)) != string(record.Encode(g.topology)) {
+		if unordered(sent) != unordered(g.topology) {
 			return nil, bad("Topology updates are not supported yet.")
 		}
 		return g.topology, nil
 	}
 	return sent, nil
+}
+
+// unordered is a topology without the orders that mean nothing: processes that run the same may name copartitioned
+// topics in different ones.
+func unordered(t *record.Topology) string {
+	t = reread(record.KindTopology, t)
+	slices.SortFunc(t.Subtopologies, func(a, b record.Subtopology) int { return strings.Compare(a.ID, b.ID) })
+	for i := range t.Subtopologies {
+		groups := t.Subtopologies[i].Copartitioned
+		for _, c := range groups {
+			slices.Sort(c.Sources)
+			slices.Sort(c.Repartitions)
+		}
+		slices.SortFunc(groups, func(a, b record.Copartition) int {
+			return cmp.Or(slices.Compare(a.Sources, b.Sources), slices.Compare(a.Repartitions, b.Repartitions))
+		})
+	}
+	return string(record.Encode(t))
 }
 
 // check refuses tasks that there are not.
