@@ -109,6 +109,13 @@ type (
 	info      = kmsg.TopicInfo
 )
 
+// routes says whether a member with an endpoint has tasks.
+func (g *Group) routes() bool {
+	return slices.ContainsFunc(g.Members(), func(m *Member) bool {
+		return m.Info.Endpoint != nil && m.current().Assigned.Len() > 0
+	})
+}
+
 // places says at which endpoints the partitions are: those of others, and then the member's own.
 func (t *Turn) places(last *Member) []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint {
 	all := []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint{}

@@ -27,7 +27,7 @@ type Group struct {
 	delayed    bool   // it waits for others to join
 	assigning  *Job   // a helper computes targets
 	reserved   int    // tasks of the last targets: they count before members have taken them
-	endpoints  int32  // rises when tasks move between members that have endpoints
+	endpoints  int32  // rises when the tasks of members that have endpoints change, or their topics
 	shutdownBy string // who wants the application to shut down
 }
 

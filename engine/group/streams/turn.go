@@ -149,6 +149,9 @@ func (t *Turn) follow(raise bool) {
 	if g.plan.status == ready {
 		now.Validated = g.topology.Epoch
 	}
+	if now.Hash != was.Hash && g.routes() { // tasks read other partitions, though none of them may move
+		g.endpoints++
+	}
 	if raise || now.Hash != was.Hash || now.Validated != was.Validated || !slices.Equal(now.Configs, was.Configs) {
 		t.set(record.KindStreamsEpoch, "", &now)
 	}
