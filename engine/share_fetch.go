@@ -133,6 +133,9 @@ func (t *shareFetch) pass(c *Core) {
 			on.readShare(tp, p, r, func(on *Core) {
 				on.call(home, func(c *Core) {
 					fetched.Idle = fetched.Idle && r.idle
+					if len(r.given) > 0 && !t.holds {
+						t.session.Served(fetched)
+					}
 					t.got(c, tp, r)
 					if answered = true; !inLoop {
 						t.pass(c)

@@ -273,3 +273,30 @@ func TestAcknowledgementsOutlastAShortLossOfTheirCoordinator(t *testing.T) {
 		})
 	}
 }
+
+// Each fetch is full after one partition, and other requests of the session come between two of them.
+func TestEveryPartitionOfAShareSessionIsRead(t *testing.T) {
+	for name, between := range map[string]func(c *shareClient){
+		"an acknowledgement": func(c *shareClient) { c.acknowledge(0, 0, 0, share.Accept) },
+		"a fetch of nothing": func(c *shareClient) {
+			req := c.request(0)
+			req.MaxRecords = 0
+			c.told(c.ask(c.fd, req))
+		},
+	} {
+		r := newRig(t, 1)
+		topic := r.create("t", 2)
+		r.beginShares(topic, 2)
+		a, got := newShareClient(r, 0, "a", topic), ""
+		for part := range int32(2) {
+			r.ask(a.fd, produceRequest("t", part, records(10, "v")))
+		}
+		for range 4 {
+			got += a.await(1, 0, 1)()[:1]
+			between(a)
+		}
+		if got != "0101" && got != "1010" {
+			t.Errorf("with %s between, it reads the partitions %s", name, got)
+		}
+	}
+}

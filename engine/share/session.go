@@ -31,7 +31,7 @@ type Sessions struct {
 // SessionKey names a session.
 type SessionKey struct{ Group, Member string }
 
-// Session is what a member fetches, in the order in which it said so.
+// Session is what a member fetches.
 type Session struct {
 	SessionKey
 	ID      uint64
@@ -188,14 +188,21 @@ func (s *Sessions) End(n *Session) bool {
 	return true
 }
 
-// Turn is the partitions in another order each time, so that none is always the last.
+// Turn is the partitions in the order in which a fetch reads them.
 func (s *Session) Turn(now clock.Instant) []*Fetched {
 	if len(s.partitions) == 0 {
 		return nil
 	}
 	s.Review(now)
-	at := int(uint32(s.epoch)) % len(s.partitions)
-	return slices.Concat(s.partitions[at:], s.partitions[:at])
+	return slices.Clone(s.partitions)
+}
+
+// Served puts the partition last that was the first to give a fetch records: it may have filled it. To go by the epoch
+// would pass partitions over for ever, since requests that read nothing raise it, too.
+func (s *Session) Served(p *Fetched) {
+	if i := slices.Index(s.partitions, p); i >= 0 {
+		s.partitions = append(slices.Delete(s.partitions, i, i+1), p)
+	}
 }
 
 // Review has idle partitions read again from time to time: nobody is told of records that other settings free.
