@@ -50,6 +50,7 @@ type shareSet struct {
 type shareMember struct {
 	id      string
 	session uint64
+	former  uint64 // it may go on reading at another core, until its connection is seen to be over
 }
 
 // shareWait is a member that wants to know when there may be something. It outlasts the fetch that left it.
@@ -99,12 +100,14 @@ func (c *Core) sharePart(part *partition, r *shareRead) *sharePart {
 		part.shares[r.group] = s
 	}
 	for i := range s.members {
-		if s.members[i].id == r.member {
-			s.members[i].session = r.session
+		if m := &s.members[i]; m.id == r.member {
+			if r.session != m.session && r.session != m.former {
+				m.session, m.former = r.session, m.session
+			}
 			return s
 		}
 	}
-	s.members = append(s.members, shareMember{r.member, r.session})
+	s.members = append(s.members, shareMember{id: r.member, session: r.session})
 	return s
 }
 

@@ -300,3 +300,24 @@ func TestEveryPartitionOfAShareSessionIsRead(t *testing.T) {
 		}
 	}
 }
+
+// The broker hears late that the first connection is over, and its last fetch goes on looking for records.
+func TestFormerConnectionOfAMemberReleasesNothing(t *testing.T) {
+	for cores := 1; cores <= 2; cores++ {
+		r := newRig(t, cores)
+		topic := r.create("t", 1)
+		r.beginShares(topic, 1)
+		former, a := newShareClient(r, 0, "a", topic), newShareClient(r, cores-1, "a", topic)
+		r.write(former.fd, formatter.AppendRequest(nil, former.request(2000, 0), 42))
+		ofA := a.await(1, 0)
+		r.ask(r.connect(0), produceRequest("t", 0, records(1, "v")))
+		a.wants("0: 0-0 1", ofA())
+		for range 2 {
+			r.elapse(orphanCheck)
+		}
+		r.ends[former.fd].shut = true
+		r.feed(former.fd)
+		r.run()
+		a.wants("NONE", codeOnly(a.acknowledge(0, 0, 0, share.Accept)))
+	}
+}
