@@ -454,3 +454,26 @@ func TestRefusedAcknowledgementOfAPartitionNamedTwice(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// A consumer that the group has dropped may go on at its leader, whose write may be on its way beside the next reset.
+func TestWriteFromBeforeAResetDoesNotUndoIt(t *testing.T) {
+	r := newRig(t, 1)
+	topic, fd := r.create("t", 1), r.connect(0)
+	a := newShareClient(r, 0, "a", topic)
+	r.ask(fd, produceRequest("t", 0, records(10, "v")))
+	reset := func() {
+		alter := &kmsg.AlterShareGroupOffsetsRequest{GroupID: "g", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
+			Topic: "t", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 0}},
+		}}}
+		for r.ask(fd, alter).(*kmsg.AlterShareGroupOffsetsResponse).ErrorCode != 0 {
+		}
+	}
+	r.beginShares(topic, 0)
+	reset()
+	a.wants("0: 0-9 1", a.fetch(0))
+	before := r.cores[0].topics.byName["t"].parts[0].part.shares["g"]
+	reset()
+	r.cores[0].inbox.Post(func(c *Core) { before.write(c, &share.Write{Start: 10}, func(*Core, protocol.Code) {}) })
+	r.run()
+	a.wants("0: 0-9 1", a.fetch(0))
+}

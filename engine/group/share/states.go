@@ -297,6 +297,9 @@ func (g *Group) Alter(t *group.Turn, r *kmsg.AlterShareGroupOffsetsRequest) (*km
 		return resp, nil
 	}
 	g.forget(t)
+	if g.states != nil { // a new epoch fences what leaders still write of the former ones
+		g.follow(t, true)
+	}
 	return resp, g.start(t, topics, starts)
 }
 
