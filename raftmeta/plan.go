@@ -11,6 +11,9 @@ import (
 // MaxPartitionsPerRequest bounds what one request may create (Kafka's figure).
 const MaxPartitionsPerRequest = 10_000
 
+// longestDirectory is the longest name that file systems take. That of a partition's directory is TOPIC-PARTITION.
+const longestDirectory = 255
+
 // TopicSpec is a topic as a client asks for it.
 type TopicSpec struct {
 	Name string
@@ -83,6 +86,10 @@ func PlanPartitions(m *Image, t *Topic, count int32,
 	p := MorePartitions{Topic: t.ID, From: int32(have)}
 	if int(count) <= have {
 		return p, notAnIncrease(t, int(count))
+	}
+	if len(fmt.Sprint(t.Name, "-", count-1)) > longestDirectory { // no new topic has that many
+		return p, Item{Code: protocol.InvalidPartitions,
+			Message: "The topic's name is too long for the directories of that many partitions."}
 	}
 	more := int(count) - have
 	rf := len(t.Partitions[0].Replicas) - len(t.Partitions[0].Removing)

@@ -3,6 +3,7 @@ package raftmeta
 import (
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"millrace/protocol"
@@ -14,6 +15,17 @@ func brokersWith(n, cores int) *Image {
 		m.brokers = append(m.brokers, Broker{ID: i + 1, Journals: int32(cores)})
 	}
 	return m
+}
+
+// A partition whose directory cannot be made would take records, and then be set aside.
+func TestDirectoriesFit(t *testing.T) {
+	long := &Topic{Name: strings.Repeat("a", 249), Partitions: make([]Partition, 99_999)}
+	long.Partitions[0].Replicas = []protocol.NodeID{1}
+	for count, want := range map[int32]protocol.Code{100_000: protocol.None, 100_001: protocol.InvalidPartitions} {
+		if _, it := PlanPartitions(brokersWith(1, 1), long, count, nil); it.Code != want {
+			t.Errorf("%d partitions: %+v", count, it)
+		}
+	}
 }
 
 // No core leads more than its part of a topic, and the sets of replicas are those of brokers with one core.
