@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/protocol"
 	"millrace/test/diff/script"
 )
 
@@ -166,6 +167,9 @@ func essence(answer string) string {
 	})
 }
 
+// groupEpochs are raised by AlterShareGroupOffsets, but not yet in Kafka 4.3 (COMPATIBILITY.md).
+var groupEpochs = regexp.MustCompile(` ?\b(Group|Assignment|Member)Epoch=\d+`)
+
 // play asks both, step by step. nil: they agree.
 func (e *explorer) play(steps []*script.Step) (*difference, error) {
 	e.played++
@@ -175,6 +179,7 @@ func (e *explorer) play(steps []*script.Step) (*difference, error) {
 		defer p.deleteTopics() // thousands would pile up
 	}
 	var kafka []string
+	altered := false
 	for i, s := range steps {
 		if s == restarting || s == rotating {
 			kafka = append(kafka, "")
@@ -205,6 +210,9 @@ func (e *explorer) play(steps []*script.Step) (*difference, error) {
 		}
 		if len(players[1].addrs) > 1 {
 			theirs, ours = ofAnyBroker(s, theirs), ofAnyBroker(s, ours)
+		}
+		if altered = altered || s.API == protocol.AlterShareGroupOffsets; altered && e.restarted == nil {
+			theirs, ours = groupEpochs.ReplaceAllString(theirs, ""), groupEpochs.ReplaceAllString(ours, "")
 		}
 		if kafka = append(kafka, theirs); theirs != ours {
 			return &difference{steps[:i+1], kafka, ours}, nil
