@@ -32,6 +32,7 @@ type explorer struct {
 	late time.Duration
 
 	restarted *side // millrace; nil: it runs on
+	apache    bool  // kafka is Apache's, not another Millrace
 }
 
 // difference is a scene up to the first step that is answered differently.
@@ -44,7 +45,7 @@ type difference struct {
 // explore plays scenes of each template, prints a short one for each kind of difference, and counts the kinds.
 func (o *options) explore(ctx context.Context, ours *side) (int, error) {
 	e := explorer{kafka: o.kafka, millrace: o.millrace, run: newRun(), told: map[string]bool{}, late: time.Second / 2}
-	if o.restarts {
+	if e.apache = !o.restarts; o.restarts {
 		e.restarted = ours
 	}
 	paths, err := o.templates()
@@ -211,7 +212,7 @@ func (e *explorer) play(steps []*script.Step) (*difference, error) {
 		if len(players[1].addrs) > 1 {
 			theirs, ours = ofAnyBroker(s, theirs), ofAnyBroker(s, ours)
 		}
-		if altered = altered || s.API == protocol.AlterShareGroupOffsets; altered && e.restarted == nil {
+		if altered = altered || s.API == protocol.AlterShareGroupOffsets; altered && e.apache {
 			theirs, ours = groupEpochs.ReplaceAllString(theirs, ""), groupEpochs.ReplaceAllString(ours, "")
 		}
 		if kafka = append(kafka, theirs); theirs != ours {
