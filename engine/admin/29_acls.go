@@ -67,6 +67,8 @@ func (k *Cluster) CreateACLs(rq *request.Request, req *kmsg.CreateACLsRequest) {
 			settle(i, tooManyACLs)
 		case why != "":
 			settle(i, raftmeta.Item{Code: protocol.InvalidRequest, Message: why})
+		case strings.Contains(b.Host, "/"):
+			settle(i, noSubnets)
 		default:
 			cmd.Bindings, at = append(cmd.Bindings, b), append(at, i)
 		}
@@ -79,6 +81,9 @@ var (
 	noAuthorizer = raftmeta.Item{Code: protocol.SecurityDisabled, Message: "No Authorizer is configured."}
 	tooManyACLs  = raftmeta.Item{Code: protocol.PolicyViolation,
 		Message: "Unable to perform excessively large batch operation."}
+	// It would match nobody, and a denial would only seem to hold. Kafka 4.4 answers so until KIP-1276 is turned on.
+	noSubnets = raftmeta.Item{Code: protocol.UnsupportedVersion,
+		Message: "The host of an ACL is one IP address, or *. Subnets are not supported."}
 )
 
 func invalidACL(b acl.Binding) (why string) {

@@ -2,6 +2,8 @@ package broker
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -47,6 +49,35 @@ func TestACLsOutliveTheProcess(t *testing.T) {
 		if p.Stop(t); !strings.Contains(p.Log(), "operation=DESCRIBE resource=TOPIC name=salaries") {
 			t.Error("the denial is not in the log")
 		}
+	}
+}
+
+// Tools of Kafka 4.4 offer subnets (KIP-1276). Whoever denies one has to hear that it is not done.
+func TestNoACLForASubnet(t *testing.T) {
+	p := Start(t, "", "--set", "authorizer.class.name="+configdef.StandardAuthorizer,
+		"--set", "super.users=User:ANONYMOUS")
+	cl, err := kgo.NewClient(kgo.SeedBrokers(p.Addr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	adm := kadm.NewClient(cl)
+	want := map[string]error{"10.0.0.0/8": kerr.UnsupportedVersion, "fe80::/10": kerr.UnsupportedVersion, "::1": nil}
+	denials := func(hosts ...string) *kadm.ACLBuilder {
+		return kadm.NewACLs().Deny("User:*").DenyHosts(hosts...).Topics("salaries").
+			ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll)
+	}
+	made, err := adm.CreateACLs(t.Context(), denials(slices.Collect(maps.Keys(want))...))
+	if err != nil || len(made) != len(want) {
+		t.Fatal(err, made)
+	}
+	for _, m := range made {
+		if !errors.Is(m.Err, want[m.Host]) {
+			t.Errorf("%s: %v", m.Host, m.Err)
+		}
+	}
+	if left, err := adm.DescribeACLs(t.Context(), denials()); err != nil || len(left[0].Described) != 1 {
+		t.Error(err, left)
 	}
 }
 
