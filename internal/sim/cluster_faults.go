@@ -37,7 +37,7 @@ func (c *clusterRun) insist(kind, part int, pause time.Duration) {
 }
 
 // faultKinds are the cases of strike. From operatorKinds on most leave brokers running, and may come thick and fast.
-const faultKinds, operatorKinds = 26, 14
+const faultKinds, operatorKinds = 27, 14
 
 func (c *clusterRun) startFaults() {
 	c.w.After(100*time.Millisecond, c.fault)
@@ -94,6 +94,8 @@ func (c *clusterRun) strike(n *node, p *modelPart, kind int) {
 		c.failDisk(n)
 	case 22, 23:
 		c.rot(n, p)
+	case 24:
+		c.limp(n)
 	default:
 		c.favour(n)
 	}
@@ -124,6 +126,28 @@ func (c *clusterRun) sever() {
 	}
 }
 
+// limp has a broker fall behind by a slow disk, and breaks its connections while it has records that are not durable:
+// it asks anew in the turn in which they become so.
+func (c *clusterRun) limp(n *node) {
+	slower, over := 60*time.Millisecond+c.upTo(60*time.Millisecond), c.w.now.Mono.Add(faultMost)
+	c.w.Tally[Hiccups]++
+	n.w.Pace.Disk += slower
+	var again func()
+	again = func() {
+		if c.w.now.Mono >= over {
+			n.w.Pace.Disk -= slower
+			return
+		}
+		for _, p := range slices.Clone(c.pipes) {
+			if p.to == n.id {
+				p.out.Close()
+			}
+		}
+		c.w.After(c.upTo(3*slower), again)
+	}
+	c.w.After(c.upTo(3*slower), again)
+}
+
 // empty gives a broker a new disk, if the cluster can bear that.
 func (c *clusterRun) empty(n *node) bool {
 	if n.broker == nil || !c.mayLose(n) {
@@ -136,15 +160,25 @@ func (c *clusterRun) empty(n *node) bool {
 	return true
 }
 
-// overtake now and then empties a replica for which its leader has asked to be in sync, and has the request arrive when
-// that broker is back (KIP-903). Faults that know nothing of each other hardly ever meet so.
+// overtake now and then takes records from a replica for which its leader has asked to be in sync, and has the request
+// arrive when that broker is back (KIP-903). Faults that know nothing of each other hardly ever meet so.
 func (c *clusterRun) overtake(cmd raftmeta.Command, arrive func()) {
 	n := c.newcomer(cmd)
-	if n == nil || c.healing || !c.w.Chance(0.03) || !c.empty(n) {
+	if n == nil || c.healing || !c.deprive(n) {
 		arrive()
 		return
 	}
 	c.when(func() bool { return n.broker != nil && c.list.last().Broker(n.id).Active() }, arrive)
+}
+
+// deprive may take records from a broker. A new disk changes the epochs of its partitions, which voids requests about
+// them. After a loss of power only the broker's own epoch does.
+func (c *clusterRun) deprive(n *node) bool {
+	if c.durability == segment.Write && c.w.Chance(0.2) && n.broker != nil && c.mayLose(n) {
+		c.kill(n, true)
+		return true
+	}
+	return c.w.Chance(0.03) && c.empty(n)
 }
 
 // when does something as soon as a condition is seen to hold.
