@@ -2,6 +2,8 @@
 
 package mutant
 
+import "slices"
+
 // What they do is told in off.go.
 var (
 	AckEarly, HighEarly, ShortIsWhole, RetrySync           bool
@@ -38,7 +40,10 @@ type Mutant struct {
 }
 
 // All are all of them.
-var All = []Mutant{
+var All = slices.Concat(ofOne, OfCluster)
+
+// ofOne show in one broker.
+var ofOne = []Mutant{
 	{"ack-early", &AckEarly}, {"high-early", &HighEarly}, {"short-is-whole", &ShortIsWhole},
 	{"retry-sync", &RetrySync}, {"skip-dir-sync", &SkipDirSync},
 	{"recycle-early", &RecycleEarly}, {"release-early", &ReleaseEarly},
@@ -60,6 +65,10 @@ var All = []Mutant{
 	{"complete-early", &CompleteEarly}, {"forget-decided", &ForgetDecided},
 	{"save-aborted", &SaveAborted}, {"assign-early", &AssignEarly},
 	{"skip-guard", &SkipGuard}, {"marker-before-prepare", &MarkerEarly}, {"ack-before-state", &AckBeforeState},
+}
+
+// OfCluster take several brokers to show.
+var OfCluster = []Mutant{
 	{"same-epoch-restart", &SameEpochRestart}, {"lossy-eligible", &LossyEligible}, {"no-broker-epoch", &NoBrokerEpoch},
 	{"cut-to-high", &CutToHigh}, {"any-epoch", &AnyEpoch}, {"adding-uncounted", &AddingUncounted},
 	{"removal-early", &RemovalEarly}, {"expand-early", &ExpandEarly}, {"high-below-min", &HighBelowMin},

@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -24,7 +25,7 @@ func mutants(only string, budget, workers int) bool {
 		ran++
 		mutant.Use(m)
 		began := time.Now()
-		c := catch(budget, workers)
+		c := catch(hunters(m), budget, workers)
 		took := time.Since(began).Seconds()
 		if c == nil {
 			fmt.Printf("%-18s %-9s %6s %7.1f  in %d seeds\n", m.Name, "-", "-", took, budget)
@@ -51,11 +52,21 @@ type catcher struct {
 	seen     string
 }
 
-func catch(budget, workers int) *catcher {
+// hunters are the scenarios that are to catch m. A run of a cluster takes longer than those of all others together.
+func hunters(m mutant.Mutant) []sim.Scenario {
+	if len(sim.Scenarios) == 1 { // it was asked for
+		return sim.Scenarios
+	}
+	return slices.DeleteFunc(slices.Clone(sim.Scenarios), func(sc sim.Scenario) bool {
+		return (sc.Name == "cluster") != slices.Contains(mutant.OfCluster, m)
+	})
+}
+
+func catch(scenarios []sim.Scenario, budget, workers int) *catcher {
 	var mu sync.Mutex
 	var first *catcher
 	each(1, budget, workers, func(seed uint64) bool {
-		for _, sc := range sim.Scenarios {
+		for _, sc := range scenarios {
 			_, err := sc.Run(seed)
 			mu.Lock()
 			if err != nil && (first == nil || seed < first.seed) {
