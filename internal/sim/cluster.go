@@ -64,6 +64,7 @@ type node struct {
 	lag    time.Duration // of all its images
 	doom   func()        // strikes when it next has records that are not durable
 	lossy  bool          // it has lost something, and the cluster does not know yet
+	limps  bool
 
 	fs      *vfs.Faults
 	trouble *disorder

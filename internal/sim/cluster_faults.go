@@ -129,13 +129,16 @@ func (c *clusterRun) sever() {
 // limp has a broker fall behind by a slow disk, and breaks its connections while it has records that are not durable:
 // it asks anew in the turn in which they become so.
 func (c *clusterRun) limp(n *node) {
+	if n.limps { // delays would add up, and the rare long transfer would outlast healPatience
+		return
+	}
 	slower, over := 60*time.Millisecond+c.upTo(60*time.Millisecond), c.w.now.Mono.Add(faultMost)
 	c.w.Tally[Hiccups]++
-	n.w.Pace.Disk += slower
+	n.limps, n.w.Pace.Disk = true, n.w.Pace.Disk+slower
 	var again func()
 	again = func() {
 		if c.w.now.Mono >= over {
-			n.w.Pace.Disk -= slower
+			n.limps, n.w.Pace.Disk = false, n.w.Pace.Disk-slower
 			return
 		}
 		for _, p := range slices.Clone(c.pipes) {
