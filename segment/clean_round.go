@@ -97,7 +97,7 @@ func (s *Shard) startRound(l *Log, st compact.State) {
 	t.o.FirstDirty, t.o.Bound, t.o.Plain = l.clean.dirty, st.Bound, l.clean.plain
 	t.o.Now, t.o.DeleteRetention = s.retention.wall, l.cfg.DeleteRetentionMillis
 	t.o.Behind = max(s.now.Wall-s.retention.wall, 0)
-	t.o.SegmentBytes, t.o.IndexBytes = l.segmentBytes(), l.cfg.IndexBytes
+	t.o.SegmentBytes, t.o.MostBytes, t.o.IndexBytes = l.segmentBytes(), maxSegmentBytes, l.cfg.IndexBytes
 	t.o.InflateMost, t.o.NoPurge = inflateClean, s.now.Mono < l.clean.purgeAt
 	t.o.Buffer, t.o.Out = min(max(cfg.BufferBytes/2, 4096), 8<<20), t.out
 	t.o.Open = func(src compact.Source) (compact.File, checksum.Verifier, error) {

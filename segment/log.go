@@ -206,9 +206,12 @@ func (l *Log) shouldRoll(g *seg, v batch.View, now int64) bool {
 	return l.aged(g, v.MaxTimestamp(), now)
 }
 
-// segmentBytes is segment.bytes within what a position in an index can say.
+// maxSegmentBytes is what a position in an index can say.
+const maxSegmentBytes = 1<<31 - 1
+
+// segmentBytes is segment.bytes within that.
 func (l *Log) segmentBytes() int64 {
-	return min(max(l.cfg.SegmentBytes, 1), 1<<31-1)
+	return min(max(l.cfg.SegmentBytes, 1), maxSegmentBytes)
 }
 
 // aged says whether segment.ms is over, by the records' time or by the clock.

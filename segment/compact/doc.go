@@ -21,7 +21,8 @@
 // behind the last offset of the map stays; a record without a key goes; a tombstone that
 // is the last of its key stays until the delete horizon of its batch, which the first
 // cleaning that sees it sets; of an active producer the last batch stays, even without
-// records; so does the batch that ends at the bound of the round.
+// records; so does the batch that ends at the bound of the round. One rule is ours: a
+// horizon that would make the segment too large is left to a later cleaning.
 //
 // Invariants:
 //

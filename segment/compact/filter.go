@@ -20,7 +20,8 @@ type Filter struct {
 	NoPurge         bool  // tombstones and markers stay beyond their time
 	Bound           int64 // of the round: the batch that ends there stays, even empty
 	Producers       map[int64]Last
-	InflateMost     int // what a batch may inflate to
+	InflateMost     int   // what a batch may inflate to
+	Room            int64 // bytes by which the next batch may grow for a delete horizon
 
 	Records uint64 // seen
 	Kept    uint64
@@ -129,14 +130,20 @@ func (f *Filter) records(v batch.View, discard, emptyTxn bool) (batch.View, erro
 		}
 	}
 	f.Kept += uint64(kept)
-	fresh := (tombstones || emptyTxn) && !set
-	switch {
-	case kept == 0:
+	if kept == 0 {
 		return nil, nil
-	case all && !fresh:
+	}
+	if (tombstones || emptyTxn) && !set {
+		fresh := max(f.Now+f.Behind+min(f.DeleteRetention, clock.Longest.Milliseconds()), 0)
+		// Every record's time is written relative to the horizon, which takes more bytes. Without room for them
+		// the batch gets its horizon in a later round, when others have gone.
+		if out, err := f.rewrite.Keep(v, plain, f.keep, fresh); err != nil || int64(len(out)-len(v)) <= f.Room {
+			return out, err
+		}
+	}
+	switch {
+	case all:
 		return v, nil
-	case fresh:
-		horizon = max(f.Now+f.Behind+min(f.DeleteRetention, clock.Longest.Milliseconds()), 0)
 	case !set:
 		horizon = batch.NoHorizon
 	}

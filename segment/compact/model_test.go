@@ -280,6 +280,53 @@ func TestTombstonesGo(t *testing.T) {
 	}
 }
 
+// TestFullSegmentOfTombstones: horizons make batches longer. A segment that has no room for all of them is cleaned
+// nevertheless, and loses its tombstones in several rounds.
+func TestFullSegmentOfTombstones(t *testing.T) {
+	const batches, each = 40, 50
+	w := newWriter(t, 1)
+	put := func(prefix string, n int, value []byte) {
+		var b batch.Builder
+		b.Reset(batch.Options{})
+		for i := range n {
+			b.Add(w.now, fmt.Appendf(nil, "%s-%d", prefix, i), value, nil)
+		}
+		v, err := b.Finish()
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.put(v)
+	}
+	for i := range batches {
+		put(fmt.Sprint(i), each, nil)
+	}
+	put("39", 1, []byte("written again")) // its batch loses a record although it gets no horizon
+	most := int64(len(w.l.segs[0].log)) + 4*each
+	o := Options{Plain: true, Now: w.now, DeleteRetention: 86_400_000, SegmentBytes: most, MostBytes: most}
+	for round := 0; ; round++ {
+		res, err := w.l.clean(o, 1<<20)
+		if err != nil {
+			t.Fatalf("round %d: %v", round, err)
+		}
+		left := len(slices.DeleteFunc(w.l.records(), func(r rec) bool { return !r.tombstone }))
+		switch {
+		case int64(len(w.l.segs[0].log)) > most:
+			t.Fatalf("round %d leaves %d bytes of at most %d", round, len(w.l.segs[0].log), most)
+		case round == 0 && left != batches*each-1:
+			t.Fatalf("the first round leaves %d tombstones", left)
+		case round == 1 && left == 0:
+			t.Fatal("all horizons had room")
+		case left == 0:
+			return
+		case round == 8:
+			t.Fatalf("%d tombstones never go", left)
+		}
+		o.FirstDirty, o.Now = res.End, o.Now+o.DeleteRetention
+		w.roll()
+		put("z", 1, []byte("something new for the next"))
+	}
+}
+
 // TestDamage: a source that is not whole ends the round, and says where.
 func TestDamage(t *testing.T) {
 	w := newWriter(t, 4)

@@ -2,8 +2,10 @@ package compact
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -85,9 +87,7 @@ func (l *memLog) clean(o Options, step int64) (Result, error) {
 	}
 	o.Sources, o.Bound = sources, l.segs[len(l.segs)-1].end
 	o.Open, o.Out = l.open, l
-	if o.SegmentBytes == 0 {
-		o.SegmentBytes = 1 << 30
-	}
+	o.SegmentBytes, o.MostBytes = cmp.Or(o.SegmentBytes, 1<<30), cmp.Or(o.MostBytes, math.MaxInt32)
 	o.IndexBytes, o.InflateMost = 10<<20, 16<<20
 	if o.Keys == nil {
 		o.Keys = NewOffsetMap(make([]byte, 1<<16), 0.9)

@@ -3,7 +3,6 @@ package compact
 import (
 	"fmt"
 	"io"
-	"math"
 	"slices"
 
 	"millrace/internal/invariant"
@@ -52,8 +51,9 @@ type Options struct {
 	Now             int64 // wall clock, ms
 	Behind          int64 // see Filter
 	DeleteRetention int64
-	NoPurge         bool // see Filter
-	SegmentBytes    int64
+	NoPurge         bool  // see Filter
+	SegmentBytes    int64 // neighbours are joined up to it
+	MostBytes       int64 // of a new segment, which may be larger than its sources
 	IndexBytes      int64
 	InflateMost     int
 	Producers       map[int64]Last
@@ -360,6 +360,10 @@ func (r *Round) beginGroup() error {
 		From: g[0], To: g[1], Base: r.o.Sources[g[0]].Base, End: r.o.Sources[g[1]-1].End,
 		Same: g[1]-g[0] == 1, First: -1,
 	}
+	r.filter.Room = r.o.MostBytes
+	for _, src := range r.o.Sources[g[0]:g[1]] {
+		r.filter.Room -= src.Size
+	}
 	r.open = true
 	return r.o.Out.Begin(r.cur.Base)
 }
@@ -367,6 +371,7 @@ func (r *Round) beginGroup() error {
 // copy writes what the filter leaves of a batch.
 func (r *Round) copy(p *Progress, v batch.View) error {
 	out, err := r.filter.Batch(v)
+	r.filter.Room -= int64(len(out) - len(v))
 	if err != nil || out == nil {
 		r.cur.Same = false
 		return err
@@ -375,8 +380,9 @@ func (r *Round) copy(p *Progress, v batch.View) error {
 	if &out[0] != &v[0] {
 		g.Same = false
 	}
-	if g.Size+int64(len(out)) > math.MaxInt32 {
-		return fmt.Errorf("compact: segment %d: delete horizons make it too large", g.Base)
+	if g.Size+int64(len(out)) > r.o.MostBytes {
+		return fmt.Errorf("compact: segment %d: what is left of its batches takes more than %d bytes", g.Base,
+			r.o.MostBytes)
 	}
 	if err := r.o.Out.Batch(out, g.Size); err != nil {
 		return err
