@@ -6,7 +6,7 @@
   <artifactId>connect-peer</artifactId>
   <version>1</version>
   <properties>
-    <kafka.version>4.3.2</kafka.version>
+    <kafka.version>4.4.0</kafka.version>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
   <dependencies>

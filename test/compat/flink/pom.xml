@@ -18,7 +18,7 @@
       <groupId>org.apache.flink</groupId><artifactId>flink-connector-base</artifactId><version>2.3.0</version>
     </dependency>
     <dependency>
-      <groupId>org.apache.flink</groupId><artifactId>flink-connector-kafka</artifactId><version>5.0.0-2.2</version>
+      <groupId>org.apache.flink</groupId><artifactId>flink-connector-kafka</artifactId><version>5.1.0-2.3</version>
     </dependency>
     <dependency>
       <groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.26.1</version>
