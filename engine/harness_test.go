@@ -79,16 +79,28 @@ func newRigWith(t testing.TB, cores int, change func(*Config)) *rig {
 			t.Fatal(err)
 		}
 	})
+	r.open(&cfg)
+	return r
+}
+
+func (r *rig) open(cfg *Config) {
 	var err error
-	if r.cores, err = openCores(&cfg, r.quorum, func() clock.Now { return r.now }); err != nil {
-		t.Fatal(err)
+	if r.cores, err = openCores(cfg, r.quorum, func() clock.Now { return r.now }); err != nil {
+		r.t.Fatal(err)
 	}
 	for _, c := range r.cores {
-		c.onFatal = func(err error) { t.Fatal(err) }
+		c.onFatal = func(err error) { r.t.Fatal(err) }
 	}
-	r.ins, r.outs = make([]Input, cores), make([]Output, cores)
-	r.done, r.parked = make([][]netio.Completion, cores), make([][]netio.Op, cores)
-	return r
+	r.ins, r.outs = make([]Input, cfg.Cores), make([]Output, cfg.Cores)
+	r.done, r.parked = make([][]netio.Completion, cfg.Cores), make([][]netio.Op, cfg.Cores)
+}
+
+// restart kills the broker with its connections, and starts it again.
+func (r *rig) restart() {
+	r.fs.Kill()
+	clear(r.ends)
+	r.quorum = raftmeta.NewLocal(r.quorum.Image(), nil)
+	r.open(r.cores[0].cfg)
 }
 
 // openCores opens storage as cfg says and joins the cores over it.
@@ -216,11 +228,12 @@ func (r *rig) file(core int, op *netio.Op) {
 	var err error
 	switch op.Kind {
 	case netio.OpWrite:
-		mem := op.Mem
-		for _, v := range op.Vec {
-			mem = append(mem[:len(mem):len(mem)], unsafeBytes(v)...)
+		n, err = r.fs.WriteFd(op.Fd, op.Mem, op.Off, op.Flags&netio.Dsync != 0)
+		for i := 0; i < len(op.Vec) && err == nil; i++ { // joined, they would not be aligned
+			var more int
+			more, err = r.fs.WriteFd(op.Fd, unsafeBytes(op.Vec[i]), op.Off+int64(n), op.Flags&netio.Dsync != 0)
+			n += more
 		}
-		n, err = r.fs.WriteFd(op.Fd, mem, op.Off, op.Flags&netio.Dsync != 0)
 	case netio.OpRead:
 		if n, err = r.fs.ReadFd(op.Fd, op.Mem, op.Off); n > 0 || errors.Is(err, io.EOF) {
 			err = nil

@@ -72,17 +72,8 @@ func makePlausible(v reflect.Value) {
 	}
 }
 
-// longRequest has n elements in the list at a path, one in those around it, and no others.
-func longRequest(k protocol.Key, id protocol.TopicID, at string, n int) kmsg.Request {
-	req := kmsg.RequestForKey(int16(k))
-	v := reflect.ValueOf(req).Elem()
-	aboutT(v, id)
-	makePlausible(v)
-	listsOf(v, "", func(path string, list reflect.Value) {
-		if makePlausible(list.Index(0)); !strings.HasPrefix(at+".", path+".") {
-			list.SetLen(0)
-		}
-	})
+// mendRequest takes out of a request with all its fields what would be refused at once.
+func mendRequest(req kmsg.Request) {
 	switch req := req.(type) {
 	case *kmsg.JoinGroupRequest:
 		req.MemberID = ""
@@ -100,6 +91,20 @@ func longRequest(k protocol.Key, id protocol.TopicID, at string, n int) kmsg.Req
 			req.Topics[0].Topic, req.Topics[0].NumPartitions, req.Topics[0].ReplicationFactor = "new", -1, -1
 		}
 	}
+}
+
+// longRequest has n elements in the list at a path, one in those around it, and no others.
+func longRequest(k protocol.Key, id protocol.TopicID, at string, n int) kmsg.Request {
+	req := kmsg.RequestForKey(int16(k))
+	v := reflect.ValueOf(req).Elem()
+	aboutT(v, id)
+	makePlausible(v)
+	listsOf(v, "", func(path string, list reflect.Value) {
+		if makePlausible(list.Index(0)); !strings.HasPrefix(at+".", path+".") {
+			list.SetLen(0)
+		}
+	})
+	mendRequest(req)
 	listsOf(v, "", func(path string, list reflect.Value) {
 		for i := 1; i < n && path == at; i++ {
 			list.Set(reflect.Append(list, list.Index(0)))
@@ -120,9 +125,7 @@ func threadTime() time.Duration {
 func costOf(t *testing.T, k protocol.Key, path string, n int) time.Duration {
 	r, fd := newAdminRig(t, 1)
 	frame := formatter.AppendRequest(nil, longRequest(k, r.create("t", 1), path, n), 1)
-	for kind, key := range []string{"t", "t", "t:AAAAAAAAAAAAAAAAAAAAAQ:0"} {
-		r.ask(fd, &kmsg.FindCoordinatorRequest{Version: 6, CoordinatorType: int8(kind), CoordinatorKeys: []string{key}})
-	}
+	r.findCoordinators(fd)
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"reflect"
 
 	"millrace/internal/mutant"
 
@@ -32,7 +33,8 @@ func Decode(key Key, version int16, body []byte) (kmsg.Request, error) {
 	return req, nil
 }
 
-// Encode appends an answer of the response's version with its size prefix and header.
+// Encode appends an answer of the response's version with its size prefix and header. Messages of errors
+// that are longer than MaxString are cut, in resp. If another string is that long there is no answer: nil.
 func Encode(dst []byte, correlation int32, resp kmsg.Response) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
@@ -40,7 +42,13 @@ func Encode(dst []byte, correlation int32, resp kmsg.Response) []byte {
 	if Key(resp.Key()).ResponseHeader(resp.GetVersion()) >= 1 {
 		dst = append(dst, 0)
 	}
-	dst = resp.AppendTo(dst)
-	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
-	return dst
+	frame := resp.AppendTo(dst)
+	if frame == nil { // so kmsg says that a string is too long
+		cutMessages(reflect.ValueOf(resp))
+		if frame = resp.AppendTo(dst); frame == nil {
+			return nil
+		}
+	}
+	binary.BigEndian.PutUint32(frame[start:], uint32(len(frame)-start-4))
+	return frame
 }

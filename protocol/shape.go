@@ -29,9 +29,6 @@ const (
 	MaxRepeated = 256 * MaxElements
 	// MaxTags is Kafka 4.4's limit for one tag buffer.
 	MaxTags = 10_000
-	// maxString is how long a string may be, also where its length is written as a number
-	// that could be larger: older versions, and records on disk, have two bytes for it.
-	maxString = 1<<15 - 1
 )
 
 // Errors of Decode and Elements.
@@ -170,7 +167,7 @@ func (w *walker) value(s *shape) {
 		w.skip(int64(s.size))
 	case kindString:
 		n := max(w.length(2, s.nullable), 0)
-		if n > maxString {
+		if n > MaxString {
 			w.fail(ErrMalformed)
 		}
 		w.name = max(w.name, n)

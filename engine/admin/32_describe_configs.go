@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/request"
@@ -38,6 +40,9 @@ func (k *Cluster) DescribeConfigs(rq *request.Request, req *kmsg.DescribeConfigs
 			if rows += len(entries); rows > most && it.Code == protocol.None {
 				it = raftmeta.Item{Code: protocol.MessageTooLarge, Message: "Ask for fewer resources at a time."}
 			}
+			if slices.ContainsFunc(entries, tooLong) {
+				it = raftmeta.Item{Code: protocol.InvalidConfig, Message: "A value is longer than 32767 bytes."}
+			}
 			rr.ErrorCode, rr.ErrorMessage = int16(it.Code), &it.Message
 			if it.Code == protocol.None {
 				rr.Configs = configRows(entries)
@@ -46,6 +51,13 @@ func (k *Cluster) DescribeConfigs(rq *request.Request, req *kmsg.DescribeConfigs
 		}
 		return resp
 	})
+}
+
+// tooLong says that no answer can carry a value. No request may make such a one, but appends that are proposed at the
+// same time are each checked without the others, and a broker's file can have it.
+func tooLong(e configdef.Entry) bool {
+	long := func(v *string) bool { return v != nil && len(*v) > protocol.MaxString }
+	return long(e.Value) || slices.ContainsFunc(e.Synonyms, func(s configdef.Synonym) bool { return long(s.Value) })
 }
 
 func configRows(entries []configdef.Entry) []kmsg.DescribeConfigsResponseResourceConfig {

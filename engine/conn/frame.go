@@ -185,6 +185,13 @@ func (s *Set) Malformed(f *Frame) {
 	}
 }
 
+// Unanswerable closes the connection of a request whose answer has a string that the protocol cannot carry.
+func (s *Set) Unanswerable(to Ref, key protocol.Key) {
+	if cn := s.Find(to); cn != nil {
+		s.dismiss(cn, "an answer that cannot be written", "api", key.String())
+	}
+}
+
 // badFrame closes a connection that sent what is no request.
 func (s *Set) badFrame(cn *Conn, why string, figures ...any) {
 	s.core.Stats.BadFrames++

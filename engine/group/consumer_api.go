@@ -122,7 +122,7 @@ func (c *Coordinator) ConsumerDescribe(name string) kmsg.ConsumerGroupDescribeRe
 	resp.Group = strings.Clone(name)
 	why := code.Message()
 	if code == protocol.None {
-		code, why = protocol.GroupIdNotFound, "Group "+cut(name, textMax-100)+" is not a consumer group."
+		code, why = protocol.GroupIdNotFound, "Group "+name+" is not a consumer group."
 	}
 	resp.ErrorCode, resp.ErrorMessage = int16(code), &why
 	return resp

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -269,26 +268,12 @@ func (c *Coordinator) arm(t *timer, after time.Duration) {
 	c.timers.arm(t, c.now.Mono.Add(after))
 }
 
-// textMax is the longest text that group records and older answers can have.
-const textMax = 1<<15 - 1
-
-// cut shortens a text to n bytes, and not within a character.
-func cut(s string, n int) string {
-	if len(s) <= n {
-		return s
-	}
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return s[:n]
-}
-
 const uuidText = 36 // bytes
 
 // newMemberID is Kafka's form: what the client or the instance is called, and a random UUID (RFC 9562).
 func (c *Coordinator) newMemberID(prefix string) string {
 	a, b := c.random.Uint64(), c.random.Uint64()
-	return fmt.Sprintf("%s-%08x-%04x-4%03x-%04x-%012x", cut(prefix, textMax-1-uuidText),
+	return fmt.Sprintf("%s-%08x-%04x-4%03x-%04x-%012x", protocol.Cut(prefix, protocol.MaxString-1-uuidText),
 		a>>32, uint16(a>>16), a&0xfff, 0x8000|b&0x3fff, b>>16)
 }
 

@@ -261,7 +261,7 @@ func TestFetchVersions(t *testing.T) {
 // longer than that, for records and older answers could not have it.
 func TestLongClientName(t *testing.T) {
 	s := newStage(t, Defaults())
-	long := strings.Repeat("é", textMax/2)
+	long := strings.Repeat("é", protocol.MaxString/2)
 	for _, version := range []int16{3, 9} {
 		r := kmsg.NewPtrJoinGroupRequest()
 		r.Version, r.Group, r.ProtocolType, r.SessionTimeoutMillis = version, long, "consumer", 10_000
@@ -273,13 +273,13 @@ func TestLongClientName(t *testing.T) {
 	for _, g := range s.c.partitions[homeOf(long)].list {
 		for _, id := range append(sortedKeys(g.members), sortedKeys(g.pending)...) {
 			ids++
-			if len(id) > textMax || !utf8.ValidString(id) {
+			if len(id) > protocol.MaxString || !utf8.ValidString(id) {
 				t.Errorf("an id of %d bytes", len(id))
 			}
 		}
 	}
-	if d := s.c.Describe(6, long[2:]); ids != 2 || len(*d.ErrorMessage) > textMax {
-		t.Errorf("%d ids, a message of %d bytes", ids, len(*d.ErrorMessage))
+	if ids != 2 {
+		t.Errorf("%d ids", ids)
 	}
 }
 

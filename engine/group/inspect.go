@@ -34,7 +34,7 @@ func (c *Coordinator) Describe(version int16, name string) kmsg.DescribeGroupsRe
 				why = " is not a classic group."
 			}
 			resp.ErrorCode = int16(protocol.GroupIdNotFound)
-			resp.ErrorMessage = new("Group " + cut(name, textMax-100) + why)
+			resp.ErrorMessage = new("Group " + name + why)
 		}
 		return resp
 	}

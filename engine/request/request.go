@@ -136,6 +136,10 @@ func (rq *Request) send(resp kmsg.Response) {
 }
 
 func (rq *Request) respond(frame []byte, codes []protocol.Code) {
+	if frame == nil {
+		rq.core.Net.Unanswerable(rq.to, rq.Key)
+		return
+	}
 	if deferred := rq.core.Net.RespondCopy(rq.to, frame); !deferred {
 		rq.core.Count(rq.Key, codes...)
 	}
