@@ -127,7 +127,7 @@ func TestDamagedReplicaMovesBeforeItIsMended(t *testing.T) {
 	c.Settings["broker.session.timeout.ms"] = "300000"
 	c.Settings["replica.lag.time.max.ms"] = "300000"
 	damaged := c.Nodes[0]
-	damaged.Args = []string{"--cores", "2"}
+	damaged.Args = []string{"--cores", "2", "--set", "journal.count=2"} // a busy disk would get one
 	c.start().written("-r 2")
 	part := c.ledBy(damaged)
 	m, err := damaged.Metadata()
