@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"bytes"
+	"encoding/binary"
 	"fmt"
 	"reflect"
 	"runtime"
@@ -306,12 +308,14 @@ func TestPartitionNamedTooOften(t *testing.T) {
 func TestLongStringsOfProduceAndFetch(t *testing.T) {
 	r, _ := newAdminRig(t, 1)
 	for length, served := range map[int]bool{32_767: true, 32_768: false} {
-		text := strings.Repeat("x", length)
+		// The string is put in by hand: kmsg writes nothing at all for so long a one.
+		text, long := "here", append(binary.AppendUvarint(nil, uint64(length+1)), strings.Repeat("x", length)...)
 		for _, req := range []kmsg.Request{
 			&kmsg.ProduceRequest{Version: 9, Acks: 1, TransactionID: &text}, &kmsg.FetchRequest{Version: 12, Rack: text},
 		} {
-			fd := r.connect(0)
-			r.write(fd, formatter.AppendRequest(nil, req, 1))
+			fd, frame := r.connect(0), bytes.Replace(formatter.AppendRequest(nil, req, 1), []byte("\x05here"), long, 1)
+			binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
+			r.write(fd, frame)
 			if r.pass(1); (len(r.ends[fd].got) > 0) != served {
 				t.Errorf("%T with %d bytes: %d bytes of an answer", req, length, len(r.ends[fd].got))
 			}

@@ -177,9 +177,10 @@ func TestCVE_2026_111115_TooManyTags(t *testing.T) {
 // A string is as long as older versions and the records of groups can write it, as in Kafka.
 func TestLongStringIsRefused(t *testing.T) {
 	for n, want := range map[int]error{1<<15 - 1: nil, 1 << 15: ErrMalformed, 40_000: ErrMalformed} {
-		req := kmsg.NewPtrHeartbeatRequest()
-		req.Version, req.Group = 4, strings.Repeat("g", n)
-		if _, err := Decode(Heartbeat, 4, req.AppendTo(nil)); !errors.Is(err, want) {
+		// The group is written by hand: kmsg writes nothing at all for so long a one.
+		body := append(binary.AppendUvarint(nil, uint64(n+1)), strings.Repeat("g", n)...)
+		body = append(body, (&kmsg.HeartbeatRequest{Version: 4}).AppendTo(nil)[1:]...)
+		if _, err := Decode(Heartbeat, 4, body); !errors.Is(err, want) {
 			t.Errorf("%d bytes: %v", n, err)
 		}
 	}

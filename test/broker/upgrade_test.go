@@ -39,7 +39,8 @@ func TestMakeOlderDirectory(t *testing.T) {
 		return
 	}
 	Use(*older)
-	p := Start(t, "", "--cores", "2", "--set", "log.cleaner.backoff.ms=100", "--set", "journal.max.bytes=67108864")
+	p := Start(t, "", "--cores", "2", "--set", "journal.count=2", "--set", "log.cleaner.backoff.ms=100",
+		"--set", "journal.max.bytes=67108864")
 	c := newCluster(t, p.Addr)
 	for name, n := range olderTopics {
 		createTopic(t, c.cl, name, n, map[string]string{"retention.ms": "-1", "internal.segment.bytes": "100000"})
