@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 func TestOnABroker(t *testing.T) {
 	p := broker.Start(t, "")
 	t.Run("end to end", func(t *testing.T) {
-		w := short(workload.EndToEnd, p.Addr)
+		w := unwarmed(short(workload.EndToEnd, p.Addr))
 		w.Topic, w.Groups, w.Consumers, w.BrokerPid = "e2e", 2, 2, p.Pid()
 		w.Arrival, w.Keys = workload.Poisson, workload.Keys{Kind: workload.KeysRandom, N: 50}
 		r := run(t, context.Background(), w)

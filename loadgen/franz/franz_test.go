@@ -21,6 +21,13 @@ import (
 	"millrace/protocol/batch"
 )
 
+// unwarmed has each message in every latency, so that their counts can be compared. One of a warm-up is only in those
+// that outlast the measurement, as they may on a busy machine.
+func unwarmed(w *workload.Workload) *workload.Workload {
+	w.Warmup = 0
+	return w
+}
+
 // short is a one of a mode, with topics of its own.
 func short(m workload.Mode, brokers ...string) *workload.Workload {
 	w := workload.New(m)
@@ -98,13 +105,13 @@ func TestProduce(t *testing.T) {
 
 func TestEndToEndAndMixedOnTheStub(t *testing.T) {
 	s := stub.ForTest(t, stub.Options{Keep: 1 << 30})
-	w := onStub(workload.EndToEnd, s)
+	w := unwarmed(onStub(workload.EndToEnd, s))
 	r := run(t, context.Background(), w)
 	whole(t, r)
 	if n := r.Latencies[result.EndToEnd].Count; n != r.Latencies[result.Response].Count || n < 1195 {
 		t.Errorf("%d end to end, %d responses", n, r.Latencies[result.Response].Count)
 	}
-	w = onStub(workload.Mixed, s)
+	w = unwarmed(onStub(workload.Mixed, s))
 	w.Topic, w.Groups, w.Consumers, w.CatchUp = "mixed", 3, 2, 1
 	w.Rate = workload.Rate{PerSecond: 1000}
 	r = run(t, context.Background(), w)

@@ -16,7 +16,7 @@ func TestShareGroups(t *testing.T) {
 	t.Parallel()
 	p := broker.Start(t, "")
 	for _, members := range []int{1, 6} {
-		w := short(workload.EndToEnd, p.Addr)
+		w := unwarmed(short(workload.EndToEnd, p.Addr))
 		w.Assign, w.Topics, w.Partitions, w.Groups, w.Consumers = workload.AssignShare, 2, 2, 2, members
 		r := run(t, context.Background(), w)
 		whole(t, r)
