@@ -95,14 +95,21 @@ func mendRequest(req kmsg.Request) {
 	}
 }
 
-// longRequest has n elements in the list at a path, one in those around it, and no others.
-func longRequest(k protocol.Key, id protocol.TopicID, at string, n int) kmsg.Request {
+// plausibleRequest has one element in each list.
+func plausibleRequest(k protocol.Key, id protocol.TopicID) (kmsg.Request, reflect.Value) {
 	req := kmsg.RequestForKey(int16(k))
 	v := reflect.ValueOf(req).Elem()
 	aboutT(v, id)
 	makePlausible(v)
+	listsOf(v, "", func(_ string, list reflect.Value) { makePlausible(list.Index(0)) })
+	return req, v
+}
+
+// longRequest has n elements in the list at a path, one in those around it, and no others.
+func longRequest(k protocol.Key, id protocol.TopicID, at string, n int) kmsg.Request {
+	req, v := plausibleRequest(k, id)
 	listsOf(v, "", func(path string, list reflect.Value) {
-		if makePlausible(list.Index(0)); !strings.HasPrefix(at+".", path+".") {
+		if !strings.HasPrefix(at+".", path+".") {
 			list.SetLen(0)
 		}
 	})

@@ -34,11 +34,7 @@ func stringsOf(v reflect.Value, path string, visit func(path string, s reflect.V
 
 // wholeRequest has one element in each list, and gets beyond its first checks.
 func wholeRequest(k protocol.Key, version int16, id protocol.TopicID) kmsg.Request {
-	req := kmsg.RequestForKey(int16(k))
-	v := reflect.ValueOf(req).Elem()
-	aboutT(v, id)
-	makePlausible(v)
-	listsOf(v, "", func(_ string, list reflect.Value) { makePlausible(list.Index(0)) })
+	req, _ := plausibleRequest(k, id)
 	mendRequest(req)
 	req.SetVersion(version)
 	return req

@@ -226,24 +226,36 @@ func (c *comparison) batches(round int) {
 	}
 }
 
+// putKeys appends one batch in which all keys have the same value.
+func (w *writer) putKeys(codec batch.Codec, value []byte, keys ...string) {
+	var b batch.Builder
+	b.Reset(batch.Options{Codec: codec})
+	for _, key := range keys {
+		b.Add(w.now, []byte(key), value, nil)
+	}
+	v, err := b.Finish()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.put(v)
+}
+
+func numbered(prefix string, n int) []string {
+	keys := make([]string, n)
+	for i := range keys {
+		keys[i] = fmt.Sprint(prefix, i)
+	}
+	return keys
+}
+
 // TestTombstonesGo: a tombstone gets its horizon in the first round that sees it, stays
 // until then, and goes with the first round after.
 func TestTombstonesGo(t *testing.T) {
 	w := newWriter(t, 1)
-	put := func(key string, value []byte) {
-		var b batch.Builder
-		b.Reset(batch.Options{})
-		b.Add(w.now, []byte(key), value, nil)
-		v, err := b.Finish()
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.put(v)
-	}
-	put("a", []byte("1"))
-	put("b", []byte("1"))
-	put("a", nil)
-	put("z", []byte("end"))
+	w.putKeys(batch.None, []byte("1"), "a")
+	w.putKeys(batch.None, []byte("1"), "b")
+	w.putKeys(batch.None, nil, "a")
+	w.putKeys(batch.None, []byte("end"), "z")
 	dirty := int64(0)
 	round := func(now int64) []rec {
 		res, err := w.l.clean(Options{FirstDirty: dirty, Plain: true, Now: now, DeleteRetention: 1000}, 1<<20)
@@ -251,7 +263,7 @@ func TestTombstonesGo(t *testing.T) {
 			t.Fatal(err)
 		}
 		dirty = res.End
-		put("z", []byte("end")) // something new for the next
+		w.putKeys(batch.None, []byte("end"), "z") // something new for the next
 		return w.l.records()
 	}
 	offsets := func(all []rec) (out []int64) {
@@ -285,22 +297,10 @@ func TestTombstonesGo(t *testing.T) {
 func TestFullSegmentOfTombstones(t *testing.T) {
 	const batches, each = 40, 50
 	w := newWriter(t, 1)
-	put := func(prefix string, n int, value []byte) {
-		var b batch.Builder
-		b.Reset(batch.Options{})
-		for i := range n {
-			b.Add(w.now, fmt.Appendf(nil, "%s-%d", prefix, i), value, nil)
-		}
-		v, err := b.Finish()
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.put(v)
-	}
 	for i := range batches {
-		put(fmt.Sprint(i), each, nil)
+		w.putKeys(batch.None, nil, numbered(fmt.Sprint(i, "-"), each)...)
 	}
-	put("39", 1, []byte("written again")) // its batch loses a record although it gets no horizon
+	w.putKeys(batch.None, []byte("written again"), "39-0") // its batch loses a record although it gets no horizon
 	most := int64(len(w.l.segs[0].log)) + 4*each
 	o := Options{Plain: true, Now: w.now, DeleteRetention: 86_400_000, SegmentBytes: most, MostBytes: most}
 	for round := 0; ; round++ {
@@ -323,7 +323,7 @@ func TestFullSegmentOfTombstones(t *testing.T) {
 		}
 		o.FirstDirty, o.Now = res.End, o.Now+o.DeleteRetention
 		w.roll()
-		put("z", 1, []byte("something new for the next"))
+		w.putKeys(batch.None, []byte("something new for the next"), "z-0")
 	}
 }
 
@@ -395,23 +395,10 @@ func TestUnreadableBatchStays(t *testing.T) {
 }
 
 // keyed appends a batch whose records have the keys 0 to n−1.
-func (w *writer) keyed(codec batch.Codec, n int, value []byte) {
-	var b batch.Builder
-	b.Reset(batch.Options{Codec: codec})
-	for key := range n {
-		b.Add(w.now, fmt.Append(nil, key), value, nil)
-	}
-	v, err := b.Finish()
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	w.put(v)
-}
-
 func TestBatchWithMoreKeysThanTheMap(t *testing.T) {
 	w := newWriter(t, 1)
-	w.keyed(batch.None, 300, []byte("old"))
-	w.keyed(batch.None, 300, []byte("new"))
+	w.putKeys(batch.None, []byte("old"), numbered("", 300)...)
+	w.putKeys(batch.None, []byte("new"), numbered("", 300)...)
 	for dirty := int64(0); dirty < 600; {
 		res, err := w.l.clean(Options{Plain: true, Now: w.now, FirstDirty: dirty,
 			Keys: NewOffsetMap(make([]byte, 2400), 0.9)}, 1<<20)
@@ -429,7 +416,7 @@ func TestBatchWithMoreKeysThanTheMap(t *testing.T) {
 func TestStepsCountWhatIsInflated(t *testing.T) {
 	w := newWriter(t, 1)
 	for range 20 {
-		w.keyed(batch.Zstd, 1, make([]byte, 4<<20))
+		w.putKeys(batch.Zstd, make([]byte, 4<<20), numbered("", 1)...)
 	}
 	only := w.l.segs[0].source()
 	r := NewRound(Options{Sources: []Source{only}, Bound: only.End, Plain: true, InflateMost: 16 << 20,
