@@ -2,7 +2,6 @@ package admin
 
 import (
 	"fmt"
-	"math"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -94,8 +93,6 @@ func invalidACL(b acl.Binding) (why string) {
 		return "The only valid name for the CLUSTER resource is " + acl.ClusterName
 	case b.Name == "":
 		return "Invalid empty resource name"
-	case max(len(b.Name), len(b.Principal), len(b.Host)) > math.MaxInt16: // older versions could not list it
-		return "A name is too long."
 	case !strings.Contains(b.Principal, ":"):
 		return fmt.Sprintf("Could not parse principal from `%s` (no colon is present separating the principal type "+
 			"from the principal name)", request.Short(b.Principal))

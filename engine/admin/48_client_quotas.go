@@ -208,8 +208,6 @@ func quotaEntity(parts entityParts) (e raftmeta.QuotaEntity, it raftmeta.Item) {
 			return e, badQuota("Unhandled client quota entity type: %s", p.Type)
 		case p.Name != nil && *p.Name == "":
 			return e, badQuota("Empty %s not supported", p.Type)
-		case p.Name != nil && len(*p.Name) > math.MaxInt16: // version 0 could not describe it
-			return e, badQuota("The %s is too long", p.Type)
 		}
 		*to = quotaName(p.Name)
 	}

@@ -3,7 +3,6 @@ package hot
 import (
 	"encoding/binary"
 	"errors"
-	"math"
 
 	"millrace/protocol"
 )
@@ -120,7 +119,7 @@ func (r *reader) nullableString(flexible bool) []byte {
 		return r.nullableSpan(int64(r.int16()))
 	}
 	n := int64(r.uvarint()) - 1
-	if n > math.MaxInt16 {
+	if n > protocol.MaxString {
 		r.fail()
 	}
 	return r.nullableSpan(n)

@@ -1,7 +1,6 @@
 package configdef
 
 import (
-	"math"
 	"strconv"
 	"strings"
 
@@ -87,7 +86,7 @@ func (r *Resolver) PlanAlter(m *raftmeta.Image, res raftmeta.Resource, list []Al
 				now = edit.Default
 			}
 			now = raftmeta.EditList(now, edit.Op, edit.Value)
-			if edit.Op == raftmeta.OpAppend && len(now) > math.MaxInt16 { // older versions could not describe it
+			if edit.Op == raftmeta.OpAppend && len(now) > protocol.MaxString { // no answer could describe it
 				return e, bad(protocol.InvalidConfig, "The value of "+a.Name+" would be longer than 32767 bytes.")
 			}
 			after[a.Name], touched[a.Name] = now, now

@@ -41,8 +41,6 @@ func Check(r *kmsg.ConsumerGroupHeartbeatRequest, assignors []string) (code prot
 		why = "TopicPartitions must be empty when (re-)joining."
 	case r.MemberEpoch == Join && r.SubscribedTopicNames == nil && r.SubscribedTopicRegex == nil:
 		why = "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining."
-	case max(len(r.Group), len(r.MemberID), len(text(r.SubscribedTopicRegex))) > record.MaxText:
-		why = "A name is too long."
 	case r.ServerAssignor != nil && !slices.Contains(assignors, *r.ServerAssignor):
 		return protocol.UnsupportedAssignor, "ServerAssignor " + *r.ServerAssignor +
 			" is not supported. Supported assignors: " + strings.Join(assignors, ", ") + "."

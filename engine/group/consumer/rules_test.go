@@ -1,7 +1,6 @@
 package consumer
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,7 +38,6 @@ func TestFields(t *testing.T) {
 		"-2 of nobody":       {LeaveStatic, nil, protocol.InvalidRequest},
 		"an unknown wish":    {Join, func(r *request) { r.ServerAssignor = new("sticky") }, protocol.UnsupportedAssignor},
 		"a known wish":       {Join, func(r *request) { r.ServerAssignor = new("range") }, protocol.None},
-		"a long id":          {Join, func(r *request) { r.MemberID = strings.Repeat("x", 1<<15) }, protocol.InvalidRequest},
 		"nothing but itself": {7, nil, protocol.None},
 	} {
 		if code, why := Check(beat("m", c.epoch, c.change), []string{"uniform", "range"}); code != c.code || (code == 0) != (why == "") {

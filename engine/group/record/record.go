@@ -2,7 +2,6 @@ package record
 
 import (
 	"encoding/binary"
-	"math"
 
 	"millrace/engine/group/assign"
 	"millrace/protocol"
@@ -44,7 +43,7 @@ func (k Kind) Known() bool {
 	return k >= KindGroupEpoch && k <= KindCurrent || k == KindRegex || k.ofShare()
 }
 
-// AppendTo appends the key's bytes. Strings are shorter than 32 KiB: requests are checked.
+// AppendTo appends the key's bytes. No request has a string beyond protocol.MaxString.
 func (k Key) AppendTo(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(k.Kind))
 	b = append(binary.BigEndian.AppendUint16(b, uint16(len(k.Group))), k.Group...)
@@ -69,9 +68,6 @@ func readKey(b []byte) (k Key, ok bool) {
 	}
 	return k, r.whole()
 }
-
-// MaxText is the longest string that a key can have, in bytes.
-const MaxText = math.MaxInt16
 
 // Value is one of the types below.
 type Value interface{ appendTo(b []byte) []byte }

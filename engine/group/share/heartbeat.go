@@ -32,8 +32,6 @@ func Check(r *kmsg.ShareGroupHeartbeatRequest) (code protocol.Code, why string) 
 		why = "SubscribedTopicNames must be set in first request."
 	case r.MemberEpoch < Leave:
 		why = "MemberEpoch is invalid."
-	case max(len(r.GroupID), len(r.MemberID)) > record.MaxText:
-		why = "A name is too long."
 	default:
 		return protocol.None, ""
 	}

@@ -120,8 +120,6 @@ func checkFields(r *Request) *refusal {
 		return bad("GroupId can't be empty.")
 	case r.RackID != nil && empty(*r.RackID):
 		return bad("RackId can't be empty.")
-	case max(len(r.Group), len(r.MemberID)) > record.MaxText:
-		return bad("A name is too long.")
 	}
 	return nil
 }
