@@ -266,6 +266,9 @@ func (i *importer) configs() (commands []raftmeta.Command) {
 		case own:
 			to.Name = fmt.Sprint(i.node)
 		}
+		if to.Type == raftmeta.ResourceBroker {
+			img = withConfigs(img, to, configs)
+		}
 		for _, name := range slices.Sorted(maps.Keys(configs)) {
 			value := configs[name]
 			if name == raftmeta.MinInSync && value == "1" {
@@ -282,6 +285,17 @@ func (i *importer) configs() (commands []raftmeta.Command) {
 		}
 	}
 	return commands
+}
+
+// withConfigs supposes that a broker has them already, so that each is judged by its value alone: Kafka got there in
+// steps, and beside a file that is not known here.
+func withConfigs(img *raftmeta.Image, of raftmeta.Resource, configs map[string]string) *raftmeta.Image {
+	edits := raftmeta.ResourceEdits{Resource: of}
+	for name, value := range configs {
+		edits.Edits = append(edits.Edits, raftmeta.ConfigEdit{Op: raftmeta.OpSet, Name: name, Value: value})
+	}
+	img, _ = raftmeta.Suppose(img, raftmeta.SetConfigs{Resources: []raftmeta.ResourceEdits{edits}})
+	return img
 }
 
 // ofHost are configs that name Kafka's listeners, certificates or logins.

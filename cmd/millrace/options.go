@@ -80,6 +80,9 @@ func (s settings) options() (*options, error) {
 		c.Durability = segment.Write
 	}
 	c.Static = s.split()
+	if why := configdef.Conflict(c.Static); why != "" {
+		return nil, cli.Usage("%s", why)
+	}
 	return o, nil
 }
 

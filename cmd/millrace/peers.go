@@ -149,6 +149,7 @@ func (s settings) peerTimes(p *peers, c *engine.ClusterConfig) error {
 		number(s, "broker.heartbeat.interval.ms", &heartbeat, 10, math.MaxInt32),
 		number(s, "broker.session.timeout.ms", &session, 100, math.MaxInt32),
 		number(s, "leader.imbalance.check.interval.seconds", &rebalance, 1, math.MaxInt32),
+		number(s, "replica.lag.time.max.ms", new(int64), 1, math.MaxInt64), // the cores look it up
 		boolean(s, "auto.leader.rebalance.enable", &auto))
 	if err == nil && 2*heartbeat > session {
 		err = cli.Usage("broker.session.timeout.ms (%d) is less than two of broker.heartbeat.interval.ms (%d)",

@@ -100,12 +100,18 @@ func TestImpossibleValues(t *testing.T) {
 		{"auto.create.topics.enable=yes", "want true or false"}, {"allow.insecure=1", "want true or false"},
 		{"admin.listener=9644", "want HOST:PORT"}, {"admin.listener=0.0.0.0:9644", "allow.insecure"},
 		{"group.max.session.timeout.ms=1", "group.min.session.timeout.ms (6000)"},
+		{"group.consumer.session.timeout.ms=5000", "group.consumer.heartbeat.interval.ms must be less"},
+		{"group.share.heartbeat.interval.ms=45000", "must be less than group.share.session.timeout.ms"},
+		{"group.streams.max.assignment.interval.ms=0", "group.streams.assignment.interval.ms must be less"},
+		{"max.connections.per.ip=0", "only if max.connections.per.ip.overrides"},
 	} {
 		_, err := given(c.setting).options()
 		wantUsage(t, err, strings.Split(c.setting, "=")[0], c.want)
 	}
 	_, err := given("memory.bytes=268435456", "socket.request.max.bytes=268435456").options()
 	wantUsage(t, err, "more than half of memory.bytes")
+	_, err = given("peers=127.0.0.1:9095", "peer.listener=127.0.0.1:9095", "replica.lag.time.max.ms=-1").options()
+	wantUsage(t, err, "replica.lag.time.max.ms", "at least 1")
 	if o, err := given("connections.max.idle.ms=-1").options(); err != nil || o.engine.IdleMillis != -1 {
 		t.Errorf("%v", err)
 	}

@@ -12,8 +12,12 @@ import (
 func limitsListener(name string) bool {
 	rest, prefixed := strings.CutPrefix(name, listenerPrefix)
 	listener, rest, _ := strings.Cut(rest, ".")
-	return prefixed && listener == strings.ToLower(listener) &&
-		(rest == "max.connections" || rest == "max.connection.creation.rate")
+	return prefixed && listener == strings.ToLower(listener) && limitsConnections(rest)
+}
+
+// limitsConnections says whether a name is a limit for all addresses together.
+func limitsConnections(name string) bool {
+	return name == "max.connections" || name == "max.connection.creation.rate"
 }
 
 // ListenerLimit is such a limit. It does not fall back to the broker's, which holds beside it.

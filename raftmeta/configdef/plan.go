@@ -1,6 +1,7 @@
 package configdef
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -229,7 +230,7 @@ func (r *Resolver) validate(m *raftmeta.Image, res raftmeta.Resource,
 		// What else is set was judged when it was set.
 		it := ValidateBroker(touched)
 		if it.Code == protocol.None {
-			it = r.cleanerFits(m, touched)
+			it = cmp.Or(r.cleanerFits(m, touched), r.brokerFits(m, res, values))
 		}
 		return it
 	case raftmeta.ResourceGroup:
@@ -279,9 +280,8 @@ func (r *Resolver) cleanerFits(m *raftmeta.Image, touched map[string]string) raf
 		how = "reduced to less than half"
 	}
 	if how != "" {
-		return bad(protocol.InvalidRequest, "Invalid value org.apache.kafka.common.config."+
-			"ConfigException: Log cleaner threads cannot be "+how+" the current value "+
-			strconv.FormatInt(now, 10)+" for configuration Invalid dynamic configuration")
+		return notDynamically("Log cleaner threads cannot be " + how + " the current value " +
+			strconv.FormatInt(now, 10))
 	}
 	if size/max(want, 1) <= 1<<20 {
 		return bad(protocol.InvalidRequest, "requirement failed: "+memory+

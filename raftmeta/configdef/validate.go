@@ -76,8 +76,13 @@ func ValidateBroker(values map[string]string) raftmeta.Item {
 			"Cannot update these configs dynamically: ["+strings.Join(static, ", ")+"]")
 	}
 	for _, name := range sorted(values) {
-		if _, why := dynamicBroker(name).Parse(values[name]); why != "" {
+		d := dynamicBroker(name)
+		v, why := d.Parse(values[name])
+		if why != "" {
 			return bad(protocol.InvalidRequest, why)
+		}
+		if v == "0" && limitsConnections(d.name) { // nobody could come to undo it, also after a restart
+			return notDynamically("Invalid " + d.name + " 0")
 		}
 	}
 	for _, p := range Promises(values) {
@@ -85,6 +90,12 @@ func ValidateBroker(values map[string]string) raftmeta.Item {
 			", which this broker does not do")
 	}
 	return raftmeta.Item{}
+}
+
+// notDynamically is how Kafka refuses a value that it would take at a start.
+func notDynamically(why string) raftmeta.Item {
+	return bad(protocol.InvalidRequest, "Invalid value org.apache.kafka.common.config.ConfigException: "+why+
+		" for configuration Invalid dynamic configuration")
 }
 
 // dynamicBroker finds the definition of a broker config, also under a listener's prefix.
@@ -134,7 +145,7 @@ func ValidateGroup(values map[string]string, broker func(name string) int64) raf
 			return bad(protocol.InvalidConfig, why)
 		}
 	}
-	return raftmeta.Item{}
+	return sessionsFit(values, broker)
 }
 
 // groupLimit holds a group's value against the broker's group.KIND.min.… and .max.….

@@ -178,6 +178,9 @@ func TestAlterAsKafkaJudgesIt(t *testing.T) {
 		{B, "1", 0, "listener.name.plaintext.max.connections", "100", ok, ""},
 		{B, "1", 0, "listener.name.plaintext.max.connections.per.ip", "100", req,
 			"Cannot update these configs dynamically: [listener.name.plaintext.max.connections.per.ip]"},
+		{B, "1", 0, "max.connections", "0", req, noneRefused("max.connections")},
+		{B, "", 0, "max.connection.creation.rate", " +0", req, noneRefused("max.connection.creation.rate")},
+		{B, "", 0, "listener.name.plaintext.max.connections", "0", req, noneRefused("max.connections")},
 		{B, "", 0, "leader.replication.throttled.rate", "100", ok, ""},
 		{G, "g1", 0, "consumer.session.timeout.ms", "50000", ok, ""},
 		{G, "g1", 0, "consumer.session.timeout.ms", "0", conf, "Invalid value 0 for configuration consumer.session.timeout.ms: Value must be at least 1"},
@@ -213,6 +216,11 @@ func TestAlterAsKafkaJudgesIt(t *testing.T) {
 	if got != "delete,compact" {
 		t.Errorf("appended to the default: %q", got)
 	}
+}
+
+func noneRefused(name string) string {
+	return "Invalid value org.apache.kafka.common.config.ConfigException: Invalid " + name +
+		" 0 for configuration Invalid dynamic configuration"
 }
 
 func TestAlterRefusesNullTwiceAndConflict(t *testing.T) {

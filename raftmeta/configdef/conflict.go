@@ -1,0 +1,77 @@
+package configdef
+
+import (
+	"strconv"
+	"strings"
+
+	"millrace/protocol"
+	"millrace/raftmeta"
+)
+
+// groupKinds are the groups whose members are told by the broker how often to send heartbeats.
+var groupKinds = []string{"consumer", "share", "streams"}
+
+// Conflict says, in Kafka's words, why configs of a broker that are possible one by one cannot work together; "" if
+// they can. The first layer that has a name decides. Unlike Kafka it lets a broker's own heartbeats and sessions pass
+// the bounds for single groups, for they act as they are.
+func Conflict(layers ...map[string]string) string {
+	text := func(name string) string {
+		for _, values := range layers {
+			if s, given := values[name]; given {
+				return strings.TrimSpace(s)
+			}
+		}
+		s, _ := Broker(name).Default()
+		return s
+	}
+	number := func(name string) int64 {
+		n, _ := strconv.ParseInt(text(name), 10, 64)
+		return n
+	}
+	for _, kind := range groupKinds {
+		heartbeat, session := "group."+kind+".heartbeat.interval.ms", "group."+kind+".session.timeout.ms"
+		if number(heartbeat) >= number(session) {
+			return heartbeat + " must be less than " + session
+		}
+		interval := kind + ".assignment.interval.ms"
+		if why := groupLimit(interval, text("group."+interval), number); why != "" {
+			return "group." + why
+		}
+	}
+	const perIP = "max.connections.per.ip"
+	if number(perIP) == 0 && text(perIP+".overrides") == "" {
+		return "requirement failed: " + perIP + " can be set to zero only if " + perIP + ".overrides property is set."
+	}
+	return ""
+}
+
+// brokerFits refuses values for a broker, or for all, that make a conflict. One that was there before does not stand
+// in the way of other changes.
+func (r *Resolver) brokerFits(m *raftmeta.Image, res raftmeta.Resource, values map[string]string) raftmeta.Item {
+	other := r.view(m).all
+	if res.Name == "" {
+		other = r.view(m).own
+	}
+	why := Conflict(values, other.Map(), r.static)
+	if why == "" || why == Conflict(m.Configs(res).Map(), other.Map(), r.static) {
+		return raftmeta.Item{}
+	}
+	return bad(protocol.InvalidRequest, why)
+}
+
+// sessionsFit refuses a group whose members would time out between two heartbeats. Either time can be the broker's.
+func sessionsFit(values map[string]string, broker func(name string) int64) raftmeta.Item {
+	millis := func(name string) int64 {
+		if n, err := strconv.ParseInt(strings.TrimSpace(values[name]), 10, 64); err == nil {
+			return n
+		}
+		return broker("group." + name)
+	}
+	for _, kind := range groupKinds {
+		heartbeat, session := kind+".heartbeat.interval.ms", kind+".session.timeout.ms"
+		if millis(heartbeat) >= millis(session) {
+			return bad(protocol.InvalidConfig, session+" must be greater than "+heartbeat)
+		}
+	}
+	return raftmeta.Item{}
+}
