@@ -119,6 +119,10 @@ test-console: ## the console in headless Chromium, and what it costs (SHORT=1: s
 test-stalled: build ## unit tests of PKGS on a machine that keeps standing still: finds those that trust a clock (needs root)
 	./test/stall.sh go test -count=1 -p $(JOBS) -timeout 20m $(or $(PKGS),./...)
 
+.PHONY: test-settings
+test-settings: ## the broker with each setting at its extremes, beside all kinds of clients
+	go test -count=1 -timeout 30m -parallel 8 -tags settings -run TestExtremeSettings ./test/broker
+
 .PHONY: test-kernel
 test-kernel: build ## what leans on the kernel, under another Linux with cgroup v2 (KERNEL=a package of Debian, FS=xfs; needs QEMU)
 	TESTED_PROGRAM="$(CURDIR)/bin/millrace" go test -count=1 -p 1 -timeout 30m -exec "$(CURDIR)/test/kernel.sh" \

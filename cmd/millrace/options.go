@@ -211,7 +211,7 @@ func (s settings) identity(c *engine.Config) error {
 	}
 	c.Rack = s.text("broker.rack", "")
 	dirs := "log.dirs"
-	if s.text(dirs, "") == "" {
+	if _, given := s[dirs]; !given { // an empty one, as of a variable that is not set, must not mean some other place
 		dirs = "log.dir"
 	}
 	var list []string

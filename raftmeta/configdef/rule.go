@@ -1,7 +1,9 @@
 package configdef
 
 import (
+	"cmp"
 	"errors"
+	"maps"
 	"math"
 	"net/netip"
 	"regexp"
@@ -31,6 +33,7 @@ const (
 	ruleNotZero   // a time: below zero means no limit
 	ruleNeed      // as ruleRange, said in the words of Kafka's own checks
 	ruleOverrides // ADDRESS:COUNT,…
+	ruleAssignors // of consumer groups
 )
 
 func plain(x float64) string       { return strconv.FormatFloat(x, 'f', -1, 64) }
@@ -175,6 +178,9 @@ var throttledItem = regexp.MustCompile(`^(\d+:\d+)?$`)
 
 func (d *Def) items(v string) (string, string) {
 	list := splitList(v)
+	if d.rule.kind == ruleAssignors {
+		return d.assignors(list)
+	}
 	for _, it := range list {
 		if d.rule.kind == ruleListOf && it == "" {
 			return "", "Configuration '" + d.name + "' values must not be empty."
@@ -190,6 +196,31 @@ func (d *Def) items(v string) (string, string) {
 		}
 	}
 	return strings.Join(list, ","), ""
+}
+
+// assignorClasses are Kafka's own, which its files may name in place of the assignors (KIP-848).
+var assignorClasses = map[string]string{
+	"org.apache.kafka.coordinator.group.assignor.UniformAssignor": "uniform",
+	"org.apache.kafka.coordinator.group.assignor.RangeAssignor":   "range",
+}
+
+// assignors gives each by the name that clients know, and once. No other class can be loaded.
+func (d *Def) assignors(list []string) (canonical, why string) {
+	if len(list) == 0 {
+		return "", "Configuration '" + d.name + "' must not be empty."
+	}
+	known := slices.Sorted(maps.Values(assignorClasses))
+	var names []string
+	for _, it := range list {
+		name := cmp.Or(assignorClasses[it], it)
+		if !slices.Contains(known, name) {
+			return "", d.refuse(it, mustBe(known))
+		}
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, ","), ""
 }
 
 // ParseOverrides reads max.connections.per.ip.overrides: a count for each address.

@@ -19,7 +19,8 @@ var (
 		"at-start": atStart, "live": live, "holds": holds, "threads": threads}
 	ruleWords = map[string]ruleKind{"min": ruleRange, "between": ruleRange, "one-of": ruleOneOf,
 		"one-of-any-case": ruleOneOfFold, "list-of": ruleListOf, "non-empty": ruleNonEmpty, "gzip-level": ruleGzip,
-		"throttled": ruleThrottled, "not-zero": ruleNotZero, "needs": ruleNeed, "overrides": ruleOverrides}
+		"throttled": ruleThrottled, "not-zero": ruleNotZero, "needs": ruleNeed, "overrides": ruleOverrides,
+		"assignors": ruleAssignors}
 )
 
 // parseTables reads configs.txt. It is our own file: a fault in it is a bug.

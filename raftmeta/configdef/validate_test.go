@@ -255,6 +255,18 @@ func TestAlterRefusesNullTwiceAndConflict(t *testing.T) {
 	}
 }
 
+func TestAssignors(t *testing.T) {
+	const kafka = "org.apache.kafka.coordinator.group.assignor."
+	for value, want := range map[string]string{
+		"range, uniform": "range,uniform", kafka + "RangeAssignor,range," + kafka + "UniformAssignor": "range,uniform",
+		"": "", "range,": "", "RANGE": "", "uniform,com.example.Assignor": "",
+	} {
+		if got, why := Broker("group.consumer.assignors").Parse(value); got != want || (why == "") != (want != "") {
+			t.Errorf("%q: %q, %s", value, got, why)
+		}
+	}
+}
+
 func TestEveryDefaultPassesItsOwnRule(t *testing.T) {
 	for _, reg := range []registry{topics, brokers, groups, metrics, throttles} {
 		for _, d := range reg.list {

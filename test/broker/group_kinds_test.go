@@ -37,16 +37,20 @@ func beatShare(t *testing.T, p *Process, group string, epoch int32) {
 	}, func(r *kmsg.ShareGroupHeartbeatResponse) bool { return r.ErrorCode == 0 })
 }
 
-func joinStreams(t *testing.T, p *Process, group, source string) {
-	t.Helper()
+func streamsJoin(group, source string) *kmsg.StreamsGroupHeartbeatRequest {
 	none := []kmsg.TaskIDs{}
-	askUntil(t, p, &kmsg.StreamsGroupHeartbeatRequest{
+	return &kmsg.StreamsGroupHeartbeatRequest{
 		Group: group, MemberID: "worker", RebalanceTimeoutMillis: 60_000,
 		ActiveTasks: none, StandbyTasks: none, WarmupTasks: none,
 		Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 				{SubtopologyID: "0", SourceTopics: []string{source}}}},
-	}, func(r *kmsg.StreamsGroupHeartbeatResponse) bool { return r.ErrorCode == 0 })
+	}
+}
+
+func joinStreams(t *testing.T, p *Process, group, source string) {
+	t.Helper()
+	askUntil(t, p, streamsJoin(group, source), func(r *kmsg.StreamsGroupHeartbeatResponse) bool { return r.ErrorCode == 0 })
 }
 
 // A group that has the name of a deleted one of another kind outlives the broker.
