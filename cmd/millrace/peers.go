@@ -148,7 +148,7 @@ func (s settings) peerTimes(p *peers, c *engine.ClusterConfig) error {
 	err := cmp.Or(
 		number(s, "broker.heartbeat.interval.ms", &heartbeat, 10, math.MaxInt32),
 		number(s, "broker.session.timeout.ms", &session, 100, math.MaxInt32),
-		number(s, "leader.imbalance.check.interval.seconds", &rebalance, 1, math.MaxInt32),
+		number(s, "leader.imbalance.check.interval.seconds", &rebalance, 1, math.MaxInt64),
 		number(s, "replica.lag.time.max.ms", new(int64), 1, math.MaxInt64), // the cores look it up
 		boolean(s, "auto.leader.rebalance.enable", &auto))
 	if err == nil && 2*heartbeat > session {
@@ -157,7 +157,7 @@ func (s settings) peerTimes(p *peers, c *engine.ClusterConfig) error {
 	}
 	c.Heartbeat, c.Session = time.Duration(heartbeat)*time.Millisecond, time.Duration(session)*time.Millisecond
 	if auto {
-		p.rebalance = time.Duration(rebalance) * time.Second
+		p.rebalance = time.Duration(min(rebalance, math.MaxInt32)) * time.Second
 	}
 	return err
 }

@@ -120,11 +120,11 @@ func (s settings) sasl(o *options, l *engine.Listener, insecure bool) (*sasl.Lis
 		number(s, s.ofListener(l.Name, "", "sasl.server.max.receive.size"), &out.ReceiveMax, 1, math.MaxInt32))
 }
 
-// span reads a setting of milliseconds.
+// span reads a setting of milliseconds. More than 24 days, as people write for "never", count as so many.
 func (s settings) span(name string, dst *time.Duration, least int64) error {
 	millis := dst.Milliseconds()
-	err := number(s, name, &millis, least, math.MaxInt32)
-	*dst = time.Duration(millis) * time.Millisecond
+	err := number(s, name, &millis, least, math.MaxInt64)
+	*dst = time.Duration(min(millis, math.MaxInt32)) * time.Millisecond
 	return err
 }
 

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"millrace/internal/cli"
 	"millrace/raftmeta/configdef"
@@ -118,6 +119,20 @@ func TestImpossibleValues(t *testing.T) {
 	var n int64
 	if err := number(given("x=5"), "x", &n, 0, math.MaxInt64); err != nil || n != 5 {
 		t.Errorf("%d %v", n, err)
+	}
+}
+
+// The greatest long is how files say "never".
+func TestGreatestIntervals(t *testing.T) {
+	const never = "=9223372036854775807"
+	o, err := given("peers=127.0.0.1:9095", "peer.listener=127.0.0.1:9095",
+		"leader.imbalance.check.interval.seconds"+never).options()
+	if err != nil || o.peers.rebalance < 24*time.Hour {
+		t.Fatal(err, o)
+	}
+	var d time.Duration
+	if err := given("x"+never).span("x", &d, 1); err != nil || d < 24*time.Hour {
+		t.Error(err, d)
 	}
 }
 
