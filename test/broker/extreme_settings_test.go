@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/bench/process"
 	"millrace/raftmeta/configdef"
 )
 
@@ -47,13 +49,11 @@ func extremesOf(d *configdef.Def) []string {
 	return taken(append(strings.Split(words, ", "), "", "x")...)
 }
 
-// Whatever one setting is, the broker either refuses it in words or runs: it outlives all kinds of clients, rests when
-// they are gone, stops cleanly and starts again. Whether clients get what they want is not judged.
-func TestExtremeSettings(t *testing.T) {
-	var all []string
+// extremeSettings are NAME=VALUE for all that a broker acts on, but for the test's own directory and listener.
+func extremeSettings() (all []string) {
 	for _, name := range configdef.BrokerNames() {
 		d := configdef.Broker(name)
-		if !d.Acts() || strings.HasPrefix(name, "log.dir") || name == "listeners" { // those are the test's
+		if !d.Acts() || strings.HasPrefix(name, "log.dir") || name == "listeners" {
 			continue
 		}
 		usual, _ := d.Default()
@@ -68,11 +68,17 @@ func TestExtremeSettings(t *testing.T) {
 			all = append(all, fmt.Sprint(name, "=", v))
 		}
 	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// Whatever one setting is, the broker either refuses it in words or runs: it outlives all kinds of clients, rests when
+// they are gone, stops cleanly and starts again. Whether clients get what they want is not judged.
+func TestExtremeSettings(t *testing.T) {
 	if failed := runWith(t, "num.partitions=1"); len(failed) > 0 {
 		t.Fatal("with usual settings these are not served:", failed)
 	}
-	slices.Sort(all)
-	for _, setting := range slices.Compact(all) {
+	for _, setting := range extremeSettings() {
 		t.Run(setting, func(t *testing.T) {
 			t.Parallel()
 			t.Log("not served:", runWith(t, setting))
@@ -80,26 +86,42 @@ func TestExtremeSettings(t *testing.T) {
 	}
 }
 
-// hurried makes what would come after minutes come within the test.
-const hurried = "group.initial.rebalance.delay.ms=0 offsets.topic.num.partitions=2 transaction.state.log.num.partitions=2 " +
-	"share.coordinator.state.topic.num.partitions=2 log.initial.task.delay.ms=0 log.retention.check.interval.ms=300 " +
-	"log.cleaner.backoff.ms=200 log.roll.ms=200 journal.max.bytes=268435456 " +
-	"group.share.assignment.interval.ms=0 group.share.heartbeat.interval.ms=100"
+// ofClusters are settings that mean little to one broker.
+var ofClusters = regexp.MustCompile(`^(replica\.|broker\.(heart|session)|(auto\.|unclean\.)?leader|.*replication\.factor)`)
 
-// runWith names the kinds of clients that were not served after the first start.
-func runWith(t *testing.T, setting string) (failed []string) {
-	var args []string
-	for _, s := range append(strings.Fields(hurried), setting) {
-		args = append(args, "--set", s)
-	}
-	p, err := Try(t, "", args...)
-	if err != nil {
-		if !strings.Contains(err.Error(), "millrace serve --help") {
-			t.Fatal(err)
+// The same of three brokers, of which one is killed meanwhile.
+func TestExtremeSettingsOfClusters(t *testing.T) {
+	for _, setting := range extremeSettings() {
+		if !ofClusters.MatchString(setting) {
+			continue
 		}
-		return []string{"any, for it refuses to start"}
+		t.Run(setting, func(t *testing.T) {
+			c := planTrio(t)
+			for _, s := range inAHurry(setting) {
+				name, value, _ := strings.Cut(s, "=")
+				c.Settings[name] = value
+			}
+			if err := c.Start(t.Context()); err != nil {
+				mustBeRefusal(t, err)
+				return
+			}
+			t.Log("not served:", useAllKinds(t, nodeProcess(c.Nodes[0])))
+			c.Nodes[2].Kill()
+			useAllKinds(t, nodeProcess(c.Nodes[0]))
+			for _, n := range c.Nodes[:2] {
+				awaitRest(t, &Process{Broker: &process.Broker{Process: n.Process}})
+			}
+		})
 	}
-	failed = useAllKinds(t, p)
+}
+
+func mustBeRefusal(t *testing.T, err error) {
+	if !strings.Contains(err.Error(), "millrace serve --help") {
+		t.Fatal(err)
+	}
+}
+
+func awaitRest(t *testing.T, p *Process) {
 	await(t, "it rests", func() bool {
 		if !p.Alive() {
 			t.Fatal("it is gone")
@@ -108,6 +130,29 @@ func runWith(t *testing.T, setting string) (failed []string) {
 		time.Sleep(time.Second)
 		return p.CPU(t)-before < 100*time.Millisecond
 	})
+}
+
+// inAHurry is a setting, after those that make what would come after minutes come within the test.
+func inAHurry(setting string) []string {
+	return append(strings.Fields(`group.initial.rebalance.delay.ms=0 group.share.assignment.interval.ms=0
+		group.share.heartbeat.interval.ms=100 offsets.topic.num.partitions=2 transaction.state.log.num.partitions=2
+		share.coordinator.state.topic.num.partitions=2 log.initial.task.delay.ms=0 log.retention.check.interval.ms=300
+		log.cleaner.backoff.ms=200 log.roll.ms=200 journal.max.bytes=268435456`), setting)
+}
+
+// runWith names the kinds of clients that were not served after the first start.
+func runWith(t *testing.T, setting string) (failed []string) {
+	var args []string
+	for _, s := range inAHurry(setting) {
+		args = append(args, "--set", s)
+	}
+	p, err := Try(t, "", args...)
+	if err != nil {
+		mustBeRefusal(t, err)
+		return []string{"any, for it refuses to start"}
+	}
+	failed = useAllKinds(t, p)
+	awaitRest(t, p)
 	p = p.Again(t, false, args...)
 	useAllKinds(t, p)
 	p.Stop(t)
