@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 // forSeeds runs f for the seeds from 1 on, on all processors.
 func forSeeds(t *testing.T, n int, f func(seed uint64)) {
 	if testing.Short() {
-		n = min(n, 20)
+		n = min(n, 4) // for the race detector, which can only find what seeds share
 	}
 	var next atomic.Int64
 	var all sync.WaitGroup
