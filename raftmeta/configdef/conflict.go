@@ -34,7 +34,7 @@ func Conflict(layers ...map[string]string) string {
 			return heartbeat + " must be less than " + session
 		}
 		interval := kind + ".assignment.interval.ms"
-		if why := groupLimit(interval, text("group."+interval), number); why != "" {
+		if why := groupLimit(interval, text(groupSynonym(interval)), number); why != "" {
 			return "group." + why
 		}
 	}
@@ -48,12 +48,13 @@ func Conflict(layers ...map[string]string) string {
 // brokerFits refuses values for a broker, or for all, that make a conflict. One that was there before does not stand
 // in the way of other changes.
 func (r *Resolver) brokerFits(m *raftmeta.Image, res raftmeta.Resource, values map[string]string) raftmeta.Item {
-	other := r.view(m).all
+	level := r.view(m).all
 	if res.Name == "" {
-		other = r.view(m).own
+		level = r.view(m).own
 	}
-	why := Conflict(values, other.Map(), r.static)
-	if why == "" || why == Conflict(m.Configs(res).Map(), other.Map(), r.static) {
+	other := level.Map()
+	why := Conflict(values, other, r.static)
+	if why == "" || why == Conflict(m.Configs(res).Map(), other, r.static) {
 		return raftmeta.Item{}
 	}
 	return bad(protocol.InvalidRequest, why)
@@ -65,7 +66,7 @@ func sessionsFit(values map[string]string, broker func(name string) int64) raftm
 		if n, err := strconv.ParseInt(strings.TrimSpace(values[name]), 10, 64); err == nil {
 			return n
 		}
-		return broker("group." + name)
+		return broker(groupSynonym(name))
 	}
 	for _, kind := range groupKinds {
 		heartbeat, session := kind+".heartbeat.interval.ms", kind+".session.timeout.ms"
