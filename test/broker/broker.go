@@ -146,8 +146,16 @@ func (p *Process) status(t testing.TB, name string) int64 {
 	return n
 }
 
-// CPU is the processor time the process has used.
-func (p *Process) CPU(t testing.TB) time.Duration {
+// CPUIn waits for so long, and is the processor time that the process has used meanwhile.
+func (p *Process) CPUIn(t testing.TB, span time.Duration) time.Duration {
+	t.Helper()
+	before := p.cpu(t)
+	time.Sleep(span)
+	return p.cpu(t) - before
+}
+
+// cpu is the processor time the process has used.
+func (p *Process) cpu(t testing.TB) time.Duration {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid()))
 	if err != nil {

@@ -126,9 +126,7 @@ func awaitRest(t *testing.T, p *Process) {
 		if !p.Alive() {
 			t.Fatal("it is gone")
 		}
-		before := p.CPU(t)
-		time.Sleep(time.Second)
-		return p.CPU(t)-before < 100*time.Millisecond
+		return p.CPUIn(t, time.Second) < 100*time.Millisecond
 	})
 }
 

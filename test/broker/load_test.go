@@ -41,9 +41,7 @@ func TestIdle(t *testing.T) {
 		go c.PollFetches(polling)
 		time.Sleep(3 * time.Second) // buffers of quiet connections go in the first second
 		const span = 5 * time.Second
-		before := p.CPU(t)
-		time.Sleep(span)
-		used := p.CPU(t) - before
+		used := p.CPUIn(t, span)
 		t.Logf("%v of processor time in %v", used, span)
 		if used > span/100 {
 			t.Errorf("%v of processor time in %v idle", used, span)

@@ -77,9 +77,7 @@ func TestHalfClosedSlowReader(t *testing.T) {
 		raw := p.Dial(t)
 		finish := slowReader(t, raw, 0)
 		must(t, raw.(*net.TCPConn).CloseWrite())
-		before := p.CPU(t)
-		time.Sleep(time.Second) // which is what is measured
-		if used := p.CPU(t) - before; used > 200*time.Millisecond {
+		if used := p.CPUIn(t, time.Second); used > 200*time.Millisecond {
 			t.Errorf("%v of a processor in a second of waiting", used)
 		}
 		must(t, finish())
