@@ -120,7 +120,7 @@ test-stalled: build ## unit tests of PKGS on a machine that keeps standing still
 	./test/stall.sh go test -count=1 -p $(JOBS) -timeout 20m $(or $(PKGS),./...)
 
 .PHONY: test-settings
-test-settings: ## the broker with each setting at its extremes, beside all kinds of clients
+test-settings: ## the broker with settings at their extremes, one at a time, beside all kinds of clients
 	go test -count=1 -timeout 30m -parallel 8 -tags settings -run TestExtremeSettings ./test/broker
 
 .PHONY: test-kernel
