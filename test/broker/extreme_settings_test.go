@@ -4,8 +4,10 @@ package broker
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -17,9 +19,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"millrace/bench/process"
 	"millrace/raftmeta/configdef"
+	"millrace/test/pki"
 )
 
 // ownExtremes are those of the settings that Kafka does not have.
@@ -28,6 +34,7 @@ var ownExtremes = map[string][]int64{
 	"write.through.min.bytes": {8192, math.MaxInt32}, "memory.bytes": {16 << 20, math.MaxInt64},
 	"group.memory.bytes": {1 << 20, math.MaxInt64}, "producer.memory.bytes": {1 << 20, math.MaxInt64},
 	"request.stall.ms": {0, 1, math.MaxInt32}, "cold.read.bytes.per.second": {1e6, 100e9},
+	"max.connections.unauthenticated": {1, math.MaxInt32}, "connections.max.unauthenticated.ms": {1, math.MaxInt32},
 }
 
 // extremesOf are the least and greatest numbers that a config takes, and 0 and 1; each word that it takes; of any
@@ -74,16 +81,45 @@ func extremeSettings() (all []string) {
 
 // Whatever one setting is, the broker either refuses it in words or runs: it outlives all kinds of clients, rests when
 // they are gone, stops cleanly and starts again. Whether clients get what they want is not judged.
-func TestExtremeSettings(t *testing.T) {
-	if failed := runWith(t, "num.partitions=1"); len(failed) > 0 {
+func TestExtremeSettings(t *testing.T) { listener{}.sweep(t, extremeSettings()) }
+
+// listener is how a broker is started and reached; the zero value is plaintext.
+type listener struct {
+	args     []string
+	dial     []kgo.Opt
+	logins   []sasl.Mechanism // the kinds of clients take them in turns
+	stranger sasl.Mechanism   // who must never get in
+}
+
+func (l listener) sweep(t *testing.T, settings []string) {
+	if failed := l.runWith(t, "num.partitions=1"); len(failed) > 0 {
 		t.Fatal("with usual settings these are not served:", failed)
 	}
-	for _, setting := range extremeSettings() {
+	for _, setting := range settings {
 		t.Run(setting, func(t *testing.T) {
 			t.Parallel()
-			t.Log("not served:", runWith(t, setting))
+			t.Log("not served:", l.runWith(t, setting))
 		})
 	}
+}
+
+// ofConnections are settings that mean something else, or something at all, with TLS and logins.
+var ofConnections = regexp.MustCompile(`^(sasl|ssl|authorizer|socket|queued|request|memory|(max\.)?connections?)[.=]`)
+
+// The same behind SASL_SSL and an authorizer.
+func TestExtremeSettingsOfLogins(t *testing.T) {
+	issuer, ca := pki.NewIssuer(), pki.NewCA("ca")
+	listener{
+		args: saslArgs(t, issuer, "--set", "listener.security.protocol.map=PLAINTEXT:SASL_SSL",
+			"--set", "allow.insecure=false", "--set", "authorizer.class.name="+configdef.StandardAuthorizer,
+			"--set", "super.users=User:root;User:alice;User:app",
+			"--set", "ssl.keystore.location="+pki.Write(t.TempDir(), "keys", ca.Issue("broker").PEM())),
+		dial: []kgo.Opt{kgo.DialTLSConfig(&tls.Config{RootCAs: ca.Pool()})},
+		logins: []sasl.Mechanism{asRoot.AsSha256Mechanism(), asRoot.AsSha512Mechanism(),
+			plain.Auth{User: "alice", Pass: canary}.AsMechanism(),
+			oauth.Auth{Token: issuer.Token("app", time.Hour)}.AsMechanism()},
+		stranger: oauth.Auth{Token: pki.NewIssuer().Token("app", time.Hour)}.AsMechanism(),
+	}.sweep(t, slices.DeleteFunc(extremeSettings(), func(s string) bool { return !ofConnections.MatchString(s) }))
 }
 
 // ofClusters are settings that mean little to one broker.
@@ -105,9 +141,9 @@ func TestExtremeSettingsOfClusters(t *testing.T) {
 				mustBeRefusal(t, err)
 				return
 			}
-			t.Log("not served:", useAllKinds(t, nodeProcess(c.Nodes[0])))
+			t.Log("not served:", listener{}.useAllKinds(t, nodeProcess(c.Nodes[0])))
 			c.Nodes[2].Kill()
-			useAllKinds(t, nodeProcess(c.Nodes[0]))
+			listener{}.useAllKinds(t, nodeProcess(c.Nodes[0]))
 			for _, n := range c.Nodes[:2] {
 				awaitRest(t, &Process{Broker: &process.Broker{Process: n.Process}})
 			}
@@ -139,8 +175,8 @@ func inAHurry(setting string) []string {
 }
 
 // runWith names the kinds of clients that were not served after the first start.
-func runWith(t *testing.T, setting string) (failed []string) {
-	var args []string
+func (l listener) runWith(t *testing.T, setting string) (failed []string) {
+	args := slices.Clone(l.args)
 	for _, s := range inAHurry(setting) {
 		args = append(args, "--set", s)
 	}
@@ -149,23 +185,35 @@ func runWith(t *testing.T, setting string) (failed []string) {
 		mustBeRefusal(t, err)
 		return []string{"any, for it refuses to start"}
 	}
-	failed = useAllKinds(t, p)
+	failed = l.useAllKinds(t, p)
+	if l.stranger != nil {
+		c := client(t, p, append(slices.Clone(l.dial), kgo.SASL(l.stranger))...)
+		if c.Ping(within(t, time.Second)) == nil {
+			t.Error("a stranger got in")
+		}
+		c.Close()
+	}
 	awaitRest(t, p)
 	p = p.Again(t, false, args...)
-	useAllKinds(t, p)
+	l.useAllKinds(t, p)
 	p.Stop(t)
 	return failed
 }
 
 // useAllKinds does the work of each kind of client again and again for some seconds, and names those that never
 // succeeded.
-func useAllKinds(t *testing.T, p *Process) (failed []string) {
+func (l listener) useAllKinds(t *testing.T, p *Process) (failed []string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
 	defer cancel()
 	var mu sync.Mutex
 	var all sync.WaitGroup
-	for name, kind := range kindsOfClients {
-		c := client(t, p, append(kind.opts, kgo.WithContext(ctx), kgo.ProducerLinger(0))...)
+	for i, name := range slices.Sorted(maps.Keys(kindsOfClients)) {
+		kind := kindsOfClients[name]
+		opts := slices.Concat(kind.opts, l.dial, []kgo.Opt{kgo.WithContext(ctx), kgo.ProducerLinger(0)})
+		if len(l.logins) > 0 {
+			opts = append(opts, kgo.SASL(l.logins[i%len(l.logins)]))
+		}
+		c := client(t, p, opts...)
 		context.AfterFunc(ctx, c.Close) // nothing else ends the wait for a batch that a broker took with it
 		all.Go(func() {
 			succeeded := false
