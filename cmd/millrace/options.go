@@ -80,8 +80,8 @@ func (s settings) options() (*options, error) {
 		c.Durability = segment.Write
 	}
 	c.Static = s.split()
-	if why := configdef.Conflict(c.Static); why != "" {
-		return nil, cli.Usage("%s", why)
+	if why := configdef.Conflicts(c.Static); len(why) > 0 {
+		return nil, cli.Usage("%s", strings.Join(why, "\n"))
 	}
 	return o, nil
 }

@@ -1,6 +1,7 @@
 package configdef
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -11,10 +12,10 @@ import (
 // groupKinds are the groups whose members are told by the broker how often to send heartbeats.
 var groupKinds = []string{"consumer", "share", "streams"}
 
-// Conflict says, in Kafka's words, why configs of a broker that are possible one by one cannot work together; "" if
-// they can. The first layer that has a name decides. Unlike Kafka it lets a broker's own heartbeats and sessions pass
-// the bounds for single groups, for they act as they are.
-func Conflict(layers ...map[string]string) string {
+// Conflicts says, in Kafka's words, why configs of a broker that are possible one by one cannot work together. The
+// first layer that has a name decides. Unlike Kafka it lets a broker's own heartbeats and sessions pass the bounds for
+// single groups, for they act as they are.
+func Conflicts(layers ...map[string]string) (all []string) {
 	text := func(name string) string {
 		for _, values := range layers {
 			if s, given := values[name]; given {
@@ -31,18 +32,19 @@ func Conflict(layers ...map[string]string) string {
 	for _, kind := range groupKinds {
 		heartbeat, session := "group."+kind+".heartbeat.interval.ms", "group."+kind+".session.timeout.ms"
 		if number(heartbeat) >= number(session) {
-			return heartbeat + " must be less than " + session
+			all = append(all, heartbeat+" must be less than "+session)
 		}
 		interval := kind + ".assignment.interval.ms"
 		if why := groupLimit(interval, text(groupSynonym(interval)), number); why != "" {
-			return "group." + why
+			all = append(all, "group."+why)
 		}
 	}
 	const perIP = "max.connections.per.ip"
 	if number(perIP) == 0 && text(perIP+".overrides") == "" {
-		return "requirement failed: " + perIP + " can be set to zero only if " + perIP + ".overrides property is set."
+		all = append(all,
+			"requirement failed: "+perIP+" can be set to zero only if "+perIP+".overrides property is set.")
 	}
-	return ""
+	return all
 }
 
 // brokerFits refuses values for a broker, or for all, that make a conflict. One that was there before does not stand
@@ -53,11 +55,12 @@ func (r *Resolver) brokerFits(m *raftmeta.Image, res raftmeta.Resource, values m
 		level = r.view(m).own
 	}
 	other := level.Map()
-	why := Conflict(values, other, r.static)
-	if why == "" || why == Conflict(m.Configs(res).Map(), other, r.static) {
-		return raftmeta.Item{}
+	for _, why := range Conflicts(values, other, r.static) {
+		if !slices.Contains(Conflicts(m.Configs(res).Map(), other, r.static), why) {
+			return bad(protocol.InvalidRequest, why)
+		}
 	}
-	return bad(protocol.InvalidRequest, why)
+	return raftmeta.Item{}
 }
 
 // sessionsFit refuses a group whose members would time out between two heartbeats. Either time can be the broker's.

@@ -55,8 +55,11 @@ func TestConflictingChanges(t *testing.T) {
 
 	// As an earlier build may have stored it.
 	one(t, q, raftmeta.SetConfigs{Resources: []raftmeta.ResourceEdits{{Resource: all,
-		Edits: []raftmeta.ConfigEdit{{Op: raftmeta.OpSet, Name: perIP, Value: "0"}}}}})
+		Edits: []raftmeta.ConfigEdit{{Op: raftmeta.OpSet, Name: "group.share.assignment.interval.ms", Value: "20000"}}}}})
 	if _, it := r.PlanAlter(q.Image(), all, []Alter{{set, Wanted{"log.retention.ms", str("5")}}}); it != ok {
 		t.Error("beside an earlier conflict:", it)
+	}
+	if _, it := r.PlanAlter(q.Image(), all, []Alter{{set, Wanted{perIP, str("0")}}}); it != nobody {
+		t.Error("a second conflict:", it)
 	}
 }
