@@ -1,6 +1,7 @@
 package configdef
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -336,6 +337,11 @@ func TestCheckStatic(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(),
 		"Invalid value 0 for configuration num.partitions: Value must be at least 1") {
 		t.Error(err)
+	}
+	for _, v := range []string{"0", "65537"} { // both would mean one replica
+		if _, err := CheckStatic(map[string]string{"default.replication.factor": v}); !errors.Is(err, ErrBadValue) {
+			t.Errorf("default.replication.factor=%s: %v", v, err)
+		}
 	}
 }
 
