@@ -38,7 +38,7 @@ func runTransform(ctx context.Context) error {
 	t := &transform{commands: bufio.NewScanner(os.Stdin)}
 	var err error
 	t.sess, err = kgo.NewGroupTransactSession(append(groupOf(os.Getenv("IN"), os.Getenv("GROUP")),
-		kgo.TransactionalID(os.Getenv("TXN")), kgo.RequireStableFetchOffsets(),
+		kgo.TransactionalID(os.Getenv("TXN")),
 		kgo.TransactionTimeout(time.Minute), // as Java's: one stays open while the runner waits 45 s for another client
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	if err != nil {

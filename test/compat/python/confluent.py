@@ -45,12 +45,14 @@ def flush(p):
 
 
 def of_leader(ask, *args):
-    """librdkafka asks for offsets once, and leaves it to the caller if the leader has just moved."""
+    """librdkafka asks for offsets once, and leaves it to the caller if the leader has just moved or gone."""
+    moved = (KafkaError.NOT_LEADER_FOR_PARTITION, KafkaError._DESTROY_BROKER)
+
     def answer():
         try:
             return [ask(*args, timeout=10)]
         except KafkaException as e:
-            if "ROLLING" not in os.environ or e.args[0].code() != KafkaError.NOT_LEADER_FOR_PARTITION:
+            if "ROLLING" not in os.environ or e.args[0].code() not in moved:
                 raise
     return eventually("a leader answers", answer)[0]
 

@@ -9,6 +9,9 @@ from aiokafka.errors import InvalidProducerEpoch, ProducerFenced
 
 BOOTSTRAP, IN, OUT = os.environ["BOOTSTRAP"], os.environ["IN"], os.environ["OUT"]
 
+# aiokafka cannot ask for stable offsets (KIP-447): if it joins again just after a commit, it may be told those before.
+committed = {}
+
 
 async def ask(text):
     print(text, flush=True)
@@ -26,10 +29,12 @@ async def transform(p, c, records):
         for r in batch:
             await p.send(OUT, partition=tp.partition, key=r.key, value=r.value + b"!")
     await p.flush()
-    await p.send_offsets_to_transaction({tp: b[-1].offset + 1 for tp, b in records.items()},
-                                        os.environ["GROUP"])
+    offsets = {tp: batch[-1].offset + 1 for tp, batch in records.items()}
+    await p.send_offsets_to_transaction(offsets, os.environ["GROUP"])
     if await ask(f"OPEN {sum(map(len, records.values()))}") == "commit":
         await p.commit_transaction()
+        if "ROLLING" in os.environ:
+            committed.update(offsets)
         print("COMMITTED", flush=True)
         return
     await p.abort_transaction()
@@ -48,7 +53,10 @@ async def run():
         while True:
             records = await c.getmany(timeout_ms=1000, max_records=20)
             if records:
-                await transform(p, c, records)
+                new = {tp: left for tp, batch in records.items()
+                       if (left := [r for r in batch if r.offset >= committed.get(tp, 0)])}
+                if new:
+                    await transform(p, c, new)
             elif await ask("IDLE") == "quit":
                 break
     except (ProducerFenced, InvalidProducerEpoch):
