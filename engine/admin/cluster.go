@@ -116,11 +116,8 @@ func (k *Cluster) Endpoint(s *conn.Session, id protocol.NodeID) (hot.Endpoint, b
 
 // Defaults are num.partitions and default.replication.factor.
 func (k *Cluster) Defaults() raftmeta.Defaults {
-	d := raftmeta.Defaults{Partitions: k.Partitions, Replication: 1}
-	if n := k.Configs.Int64(k.core.Image(), "default.replication.factor"); n > 0 {
-		d.Replication = int16(n)
-	}
-	return d
+	replicas := k.Configs.Int64(k.core.Image(), "default.replication.factor")
+	return raftmeta.Defaults{Partitions: k.Partitions, Replication: int16(replicas)}
 }
 
 // FirstUse is a topic that is created because somebody uses it, or why it cannot be.
