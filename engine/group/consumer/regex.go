@@ -9,7 +9,8 @@ import (
 	"millrace/protocol"
 )
 
-// matchPause is between two times that regexes are matched, at least, in milliseconds.
+// matchPause is between two times that regexes are matched, at least, in milliseconds. A group whose regexes are
+// all new does not wait, as in Kafka: a consumer that subscribes anew would have nothing to read meanwhile.
 const matchPause = 10_000
 
 // MatchJob is the matching of a group's regexes with the names of all topics.
@@ -44,7 +45,8 @@ func (t *Turn) regexChanged(c Client, was string, wants *record.Member) (changed
 	if wants.Classic != nil { // its join does not say which topics it may know of
 		return changed
 	}
-	if len(g.patterns) == 0 || g.matching != nil || g.matched > 0 && clock.Within(t.Now, g.matched, matchPause+1) {
+	paused := len(g.regexes) > 0 && g.matched > 0 && clock.Within(t.Now, g.matched, matchPause+1)
+	if len(g.patterns) == 0 || g.matching != nil || paused {
 		return changed
 	}
 	if len(g.regexes) == len(g.patterns) && g.matchedAt >= t.Catalog.Version &&

@@ -388,3 +388,20 @@ func TestRegexWithoutMemory(t *testing.T) {
 		t.Error("it was not matched again")
 	}
 }
+
+// The pause is for groups that have something to read meanwhile.
+func TestFirstRegexIsMatchedAtOnce(t *testing.T) {
+	s := newStage(t)
+	join := func(member, regex string) {
+		s.send(beat(member, Join, func(r *request) { r.SubscribedTopicNames, r.SubscribedTopicRegex = nil, &regex }))
+		s.helpers()
+	}
+	join("a", "t")
+	s.send(beat("a", Leave, nil))
+	if join("a", "u"); !s.g.Subscribes("u") {
+		t.Error("who subscribes anew waits")
+	}
+	if join("b", "t"); s.g.Subscribes("t") {
+		t.Error("a second regex was matched within the pause")
+	}
+}
