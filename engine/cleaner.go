@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 
+	"millrace/internal/clock"
 	"millrace/segment"
 )
 
@@ -22,7 +23,8 @@ func (c *Core) configureStorage() {
 		}
 		return f
 	}
-	c.shard.ForgetProducers(c.configs.Int64(img, "producer.id.expiration.ms"))
+	c.shard.ForgetProducers(c.configs.Int64(img, "producer.id.expiration.ms"),
+		clock.Millis(c.configs.Int64(img, "producer.id.expiration.check.interval.ms")))
 	c.shard.LimitRelocations(c.configs.Limit(img, "replica.alter.log.dirs.io.max.bytes.per.second"))
 	d := segment.DefaultCleaner()
 	c.shard.ConfigureCleaner(segment.CleanerConfig{

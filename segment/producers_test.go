@@ -2,6 +2,7 @@ package segment
 
 import (
 	"testing"
+	"time"
 
 	"millrace/protocol"
 	"millrace/segment/producer"
@@ -36,4 +37,23 @@ func TestProducersStayWithinTheirMemory(t *testing.T) {
 	r.open()
 	check("after a replay")
 	r.close()
+}
+
+func TestProducersExpireAsPunctuallyAsIsAsked(t *testing.T) {
+	r := newRig(t, 0)
+	r.topic(1, 1, DefaultConfig())
+	r.open()
+	r.shards[0].ForgetProducers(1000, 500*time.Millisecond)
+	r.put(r.log(firstTP), makeProducerBatch(t, 1, 10, r.now.Wall, 1, 7, 0, 0))
+	r.settle()
+	known := func() bool {
+		return r.log(firstTP).producers.Check(producer.Batch{PID: 7, Count: 1}, 0, r.now.Wall).Code == producer.Duplicate
+	}
+	if !known() {
+		t.Fatal("it is forgotten at once")
+	}
+	if r.elapse(3 * time.Second); known() {
+		t.Error("it is still known")
+	}
+	r.stop()
 }

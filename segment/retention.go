@@ -32,11 +32,12 @@ type retention struct {
 	renaming    int           // jobs that have some of removed or drops
 	unsynced    bool          // files were deleted since the start, which a power loss might bring back
 	forgetAfter int64         // producer.id.expiration.ms
+	forgetEvery time.Duration // producer.id.expiration.check.interval.ms
 }
 
 const (
-	// retentionEvery is how often retention looks at all logs, unless Options.RetentionCheck asks for more, up to
-	// retentionLeast; segments of idle logs roll with it.
+	// retentionEvery is how often retention looks at all logs, unless Options.RetentionCheck or ForgetProducers asks
+	// for more, up to retentionLeast; segments of idle logs roll with it.
 	retentionEvery = 10 * time.Second
 	retentionLeast = 100 * time.Millisecond
 	retentionLogs  = 64 // looked at per turn
@@ -47,10 +48,11 @@ const (
 	forgetAfter = 24 * 3600 * 1000
 )
 
-// ForgetProducers says after which silence the state of an idempotent producer goes.
-func (s *Shard) ForgetProducers(millis int64) {
-	s.retention.soon = s.retention.soon || s.retention.forgetAfter > millis
-	s.retention.forgetAfter = millis
+// ForgetProducers says after which silence the state of an idempotent producer goes, and how often at least to look.
+func (s *Shard) ForgetProducers(millis int64, every time.Duration) {
+	k := &s.retention
+	k.soon = k.soon || k.forgetAfter > millis
+	k.forgetAfter, k.forgetEvery = millis, every
 }
 
 // retentionTurn does what is due of retention.
@@ -87,8 +89,8 @@ func (s *Shard) retentionTurn() {
 			s.keepReserve()
 			s.tellHanging()
 			s.choose()
-			asked := max(cmp.Or(s.o.RetentionCheck, retentionEvery), retentionLeast)
-			k.due = s.now.Mono.Add(min(s.clean.every(), asked))
+			asked := min(cmp.Or(s.o.RetentionCheck, retentionEvery), cmp.Or(k.forgetEvery, retentionEvery))
+			k.due = s.now.Mono.Add(min(s.clean.every(), max(asked, retentionLeast)))
 		}
 	}
 	if s.draining {
