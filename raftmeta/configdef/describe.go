@@ -137,7 +137,7 @@ func (d *describer) add(e Entry) {
 func (d *describer) topic() {
 	own := d.m.Configs(d.ask.Resource)
 	for _, def := range topics.list {
-		if def.Internal() || !d.wants(def.name) {
+		if _, set := own.Get(def.name); def.Internal() && !set || !d.wants(def.name) {
 			continue
 		}
 		var syn []Synonym
