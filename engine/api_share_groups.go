@@ -232,8 +232,8 @@ func (c *Core) shareGroupDescribe(rq *request.Request, req *kmsg.ShareGroupDescr
 			resp.Groups[i].AuthorizedOperations = operations(req.IncludeAuthorizedOperations, resp.Groups[i].ErrorCode)
 		} else {
 			resp.Groups[i] = kmsg.NewShareGroupDescribeResponseGroup()
-			resp.Groups[i].GroupID = name
-			resp.Groups[i].ErrorCode, resp.Groups[i].ErrorMessage = int16(code), errorText(code)
+			resp.Groups[i].GroupID, resp.Groups[i].ErrorCode = name, int16(code)
+			resp.Groups[i].ErrorMessage = on.groups.rules.Why(shares.Name, name, code)
 		}
 		ok()
 	}, func() { rq.Answer(resp) })

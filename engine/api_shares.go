@@ -161,7 +161,7 @@ func (c *Core) acknowledgeShare(rq *request.Request, k share.SessionKey, a *shar
 	c.onOwner(a.tp, func(on *Core, p *partition) {
 		back := func(on *Core, code protocol.Code) { on.call(home, func(c *Core) { then(c, code) }) }
 		if p == nil || !p.Leads() {
-			back(on, on.topics.absent(a.tp))
+			back(on, on.topics.absentByID(a.tp))
 			return
 		}
 		if p.shares[k.Group] == nil {

@@ -23,6 +23,14 @@ func (t *topicTable) absent(tp protocol.TopicPartition) protocol.Code {
 	return protocol.UnknownTopicOrPartition
 }
 
+// absentByID is the same for share groups, whose requests have a code for ids that no topic has.
+func (t *topicTable) absentByID(tp protocol.TopicPartition) protocol.Code {
+	if t.byID[tp.Topic] == nil {
+		return protocol.UnknownTopicId
+	}
+	return t.absent(tp)
+}
+
 // hints are the brokers that one answer sends its client to (KIP-951).
 type hints struct {
 	nodes []hot.Endpoint

@@ -38,7 +38,7 @@ const (
 // readShare runs on the core that has the partition.
 func (c *Core) readShare(tp protocol.TopicPartition, part *partition, r *shareRead, then func(c *Core)) {
 	if part == nil {
-		r.code = c.topics.absent(tp)
+		r.code = c.topics.absentByID(tp)
 		then(c)
 		return
 	}

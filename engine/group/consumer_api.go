@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -120,11 +121,8 @@ func (c *Coordinator) ConsumerDescribe(name string) kmsg.ConsumerGroupDescribeRe
 	}
 	resp := kmsg.NewConsumerGroupDescribeResponseGroup()
 	resp.Group = strings.Clone(name)
-	why := code.Message()
-	if code == protocol.None {
-		code, why = protocol.GroupIdNotFound, "Group "+name+" is not a consumer group."
-	}
-	resp.ErrorCode, resp.ErrorMessage = int16(code), &why
+	code = cmp.Or(code, protocol.GroupIdNotFound)
+	resp.ErrorCode, resp.ErrorMessage = int16(code), c.Why("consumer", name, code)
 	return resp
 }
 
@@ -142,6 +140,10 @@ func (c *Coordinator) consumersOf(name string) *consumers {
 func (s *consumers) join(j *joining) {
 	c, tok := s.g.c, j.tok
 	client := consumer.Client{ID: j.client.ID, Host: j.client.Host}
+	if o := &c.o.Consumer; !o.Upgrade && !o.Downgrade { // migration is disabled: no group has both kinds of members
+		c.refuseJoin(j, "", protocol.InconsistentGroupProtocol)
+		return
+	}
 	if !c.spare(s.group.GrowthClassic(client, j.req), false) {
 		c.refuseJoin(j, j.req.MemberID, noMemory(false))
 		return

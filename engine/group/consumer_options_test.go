@@ -81,6 +81,21 @@ func TestMigrationPolicy(t *testing.T) {
 	}
 }
 
+// Only a policy that is disabled keeps members of the classic protocol out of a consumer group.
+func TestClassicJoinByMigrationPolicy(t *testing.T) {
+	for _, up := range []bool{true, false} {
+		for _, down := range []bool{true, false} {
+			o := Defaults()
+			o.Consumer.Upgrade, o.Consumer.Downgrade = up, down
+			s := newStage(t, o)
+			s.run("hb b join")
+			if got := s.last("join a v=3"); strings.Contains(got, "INCONSISTENT_GROUP_PROTOCOL") == (up || down) {
+				t.Errorf("upgrade %v, downgrade %v: %s", up, down, got)
+			}
+		}
+	}
+}
+
 // A static member takes its own place in a group that is full, by either protocol (KAFKA-20601).
 func TestStaticMemberOfAFullGroup(t *testing.T) {
 	o := Defaults()

@@ -17,6 +17,17 @@ const (
 	consumerKind = "consumer"
 )
 
+// Why is the message for the code with which a group is not described as one of a kind. Kafka's tools print it.
+func (c *Coordinator) Why(kind, name string, code protocol.Code) *string {
+	if code != protocol.GroupIdNotFound {
+		return new(code.Message())
+	}
+	if _, g, _ := c.find(name); g != nil {
+		return new("Group " + name + " is not a " + kind + " group.")
+	}
+	return new("Group " + name + " not found.")
+}
+
 // Describe answers for one group of DescribeGroups.
 func (c *Coordinator) Describe(version int16, name string) kmsg.DescribeGroupsResponseGroup {
 	resp := kmsg.NewDescribeGroupsResponseGroup()
@@ -29,12 +40,8 @@ func (c *Coordinator) Describe(version int16, name string) kmsg.DescribeGroupsRe
 	if g == nil || g.other != nil {
 		resp.State = Dead.String()
 		if version >= describeSaysUnknown {
-			why := " not found."
-			if g != nil {
-				why = " is not a classic group."
-			}
 			resp.ErrorCode = int16(protocol.GroupIdNotFound)
-			resp.ErrorMessage = new("Group " + name + why)
+			resp.ErrorMessage = c.Why("classic", name, protocol.GroupIdNotFound)
 		}
 		return resp
 	}

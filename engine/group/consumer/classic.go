@@ -33,15 +33,18 @@ func (t *Turn) JoinClassic(c Client, r *kmsg.JoinGroupRequest) *kmsg.JoinGroupRe
 		return refuse("", protocol.GroupMaxSizeReached)
 	}
 	if r.ProtocolType != ProtocolType || !g.supports(r.Protocols) {
-		return refuse(id, protocol.InconsistentGroupProtocol)
-	}
-	metadata, ok := protocol.Subscription(r.Protocols[0].Metadata)
-	if !ok {
-		return refuse(id, protocol.InconsistentGroupProtocol)
+		return refuse("", protocol.InconsistentGroupProtocol)
 	}
 	isNew := id == ""
 	if isNew {
 		id = t.MemberID()
+	}
+	if isNew && r.InstanceID == nil && r.Version >= joinNeedsID {
+		return refuse(id, protocol.MemberIdRequired)
+	}
+	metadata, ok := protocol.Subscription(r.Protocols[0].Metadata)
+	if !ok {
+		return refuse("", protocol.InconsistentGroupProtocol)
 	}
 	if r.InstanceID != nil {
 		old := g.static[*r.InstanceID]
@@ -53,8 +56,6 @@ func (t *Turn) JoinClassic(c Client, r *kmsg.JoinGroupRequest) *kmsg.JoinGroupRe
 		case old.ID != id:
 			return refuse(id, protocol.FencedInstanceId)
 		}
-	} else if isNew && r.Version >= joinNeedsID {
-		return refuse(id, protocol.MemberIdRequired)
 	}
 	t.beat(c, id, wantedClassic(g.Member(id), c, r, &metadata), t.ownedClassic(&metadata))
 	resp.MemberID, resp.Generation = id, g.members[id].Current.Epoch

@@ -127,11 +127,7 @@ func Describe(c *group.Coordinator, name string) kmsg.StreamsGroupDescribeRespon
 		return m.(*members).Group.Describe()
 	}
 	resp := kmsg.NewStreamsGroupDescribeResponseGroup()
-	why := code.Message()
-	if code == protocol.GroupIdNotFound {
-		why = "Group " + name + " not found."
-	}
-	resp.Group, resp.ErrorCode, resp.ErrorMessage = strings.Clone(name), int16(code), &why
+	resp.Group, resp.ErrorCode, resp.ErrorMessage = strings.Clone(name), int16(code), c.Why(KindName, name, code)
 	return resp
 }
 
