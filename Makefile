@@ -111,6 +111,10 @@ compat-cluster: build ## the same clients against three brokers that are restart
 compat-frameworks: build ## Kafka Connect, MirrorMaker, Flink, Spark, Debezium (needs PostgreSQL): killed, compared
 	./test/compat/run.sh -only connect,mirror-maker,flink,spark,debezium
 
+.PHONY: compat-upstream
+compat-upstream: build ## Apache Kafka's own integration tests of clients, tools, Streams and requests (ONLY=regex of classes)
+	./test/upstream/run.sh '$(ONLY)'
+
 .PHONY: test-console
 test-console: ## the console in headless Chromium, and what it costs (SHORT=1: smaller, and no time is judged)
 	./test/console/run.sh $(if $(SHORT),-short -run Browser,-run 'Browser|Cost')
