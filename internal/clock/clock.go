@@ -80,12 +80,21 @@ func Mono() Instant { return bootStart + Instant(time.Since(start)) }
 // to something: these two name the same moment on both scales.
 var start, bootStart = anchor()
 
-func anchor() (time.Time, Instant) {
-	var ts unix.Timespec
-	if unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts) != nil {
-		panic("clock: no CLOCK_MONOTONIC")
+// anchor takes the closest of several pairs of readings: whatever time the thread loses between two would be missing
+// from Mono for good.
+func anchor() (at time.Time, kernel Instant) {
+	var closest time.Duration
+	for try := range 4 {
+		var ts unix.Timespec
+		before := time.Now()
+		if unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts) != nil {
+			panic("clock: no CLOCK_MONOTONIC")
+		}
+		if after := time.Now(); try == 0 || after.Sub(before) < closest {
+			at, kernel, closest = after, Instant(ts.Nano()), after.Sub(before)
+		}
 	}
-	return time.Now(), Instant(ts.Nano())
+	return at, kernel
 }
 
 // Within says whether less than span has passed since a time of the wall clock, all in milliseconds. A time
