@@ -468,6 +468,7 @@ func all(c *Coordinator) []byte {
 	resp := kmsg.NewConsumerGroupDescribeResponse()
 	resp.Version = 1
 	resp.Groups = append(resp.Groups, c.ConsumerDescribe("g"))
+	resp.Groups[0].ErrorMessage = nil // it tells of a classic group, too, and a new one is not stored at once
 	return resp.AppendTo(nil)
 }
 
