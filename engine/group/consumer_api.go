@@ -122,7 +122,7 @@ func (c *Coordinator) ConsumerDescribe(name string) kmsg.ConsumerGroupDescribeRe
 	resp := kmsg.NewConsumerGroupDescribeResponseGroup()
 	resp.Group = strings.Clone(name)
 	code = cmp.Or(code, protocol.GroupIdNotFound)
-	resp.ErrorCode, resp.ErrorMessage = int16(code), c.Why("consumer", name, code)
+	resp.ErrorCode, resp.ErrorMessage = int16(code), c.Why(consumerKind, name, code)
 	return resp
 }
 

@@ -41,7 +41,7 @@ func (c *Coordinator) Describe(version int16, name string) kmsg.DescribeGroupsRe
 		resp.State = Dead.String()
 		if version >= describeSaysUnknown {
 			resp.ErrorCode = int16(protocol.GroupIdNotFound)
-			resp.ErrorMessage = c.Why("classic", name, protocol.GroupIdNotFound)
+			resp.ErrorMessage = c.Why(classicType, name, protocol.GroupIdNotFound)
 		}
 		return resp
 	}
