@@ -137,7 +137,8 @@ func (d *describer) add(e Entry) {
 func (d *describer) topic() {
 	own := d.m.Configs(d.ask.Resource)
 	for _, def := range topics.list {
-		if _, set := own.Get(def.name); def.Internal() && !set || !d.wants(def.name) {
+		given, set := own.Get(def.name)
+		if def.Internal() && !set || !d.wants(def.name) {
 			continue
 		}
 		var syn []Synonym
@@ -149,8 +150,8 @@ func (d *describer) topic() {
 			syn = d.synonyms(names)
 		}
 		value, _, has := d.r.inherited(d.v, def)
-		if s, ok := own.Get(def.name); ok {
-			if s, why := def.Parse(s); why == "" {
+		if set {
+			if s, why := def.Parse(given); why == "" {
 				value, has = s, true
 				syn = append([]Synonym{{def.name, &s, SourceTopic}}, syn...)
 			}
