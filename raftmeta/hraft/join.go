@@ -294,7 +294,7 @@ func (n *Node) persist(what string, try func() (wait, err error)) error {
 		}
 		if time.Now().After(tell) {
 			tell = time.Now().Add(10 * time.Second)
-			n.o.Log.Warn(what, "why", strings.ReplaceAll(wait.Error(), "\n", "; "))
+			n.o.Log.Warn(what, "why", oneLine(wait))
 		}
 		if !n.pause(n.c.Timeout / 10) {
 			return errors.Join(raftmeta.ErrClosed, wait)

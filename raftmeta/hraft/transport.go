@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -44,7 +45,11 @@ func (n *Node) admit(h peerport.Hello) error {
 		return fmt.Errorf("the data directory of node %d is an old copy: it knows of %d starts, the cluster of %d. "+
 			"Empty it, and it joins as a new one", h.Node, h.Starts, b.Starts)
 	}
-	if h.Kind != peerport.Survey && (h.Cluster != own || own == "") {
+	switch {
+	case h.Kind == peerport.Survey:
+	case own == "":
+		return fmt.Errorf("node %d has not joined a cluster yet", n.o.Node)
+	case h.Cluster != own:
 		return fmt.Errorf("node %d is of cluster %q, node %d of %q", h.Node, h.Cluster, n.o.Node, own)
 	}
 	n.book.note(h.Node, h.Identity)
@@ -73,8 +78,12 @@ func (n *Node) taken(c net.Conn, from peerport.Hello) {
 func (n *Node) dial(id raft.ServerID, kind peerport.Kind, r raftmeta.Route) (net.Conn, error) {
 	s := n.lookUp(id)
 	if s.Peer == "" {
-		_, _ = n.survey()
-		s = n.lookUp(id)
+		_, silent := n.survey()
+		if s = n.lookUp(id); s.Peer == "" {
+			err := errors.Join(fmt.Errorf("hraft: no peer answers as node %d with its data directory", s.Node), silent)
+			n.unreachable(s, err)
+			return nil, err
+		}
 	}
 	c, h, err := n.port.Dial(s.Peer, kind, s.Node, r)
 	if err == nil && h.Directory != s.Directory {
@@ -94,9 +103,12 @@ const tellEvery = time.Minute
 func (n *Node) unreachable(s raftmeta.Server, err error) {
 	if last, told := n.told.Load(s.Node); n.ctx.Err() == nil && (!told || time.Since(last.(time.Time)) > tellEvery) {
 		n.told.Store(s.Node, time.Now())
-		n.o.Log.Warn("a peer cannot be reached", "node", s.Node, "address", s.Peer, "err", err)
+		n.o.Log.Warn("a peer cannot be reached", "node", s.Node, "address", s.Peer, "err", oneLine(err))
 	}
 }
+
+// oneLine is for the log, of errors that were joined.
+func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
 // Dial is part of raftmeta.Peers.
 func (n *Node) Dial(to protocol.NodeID, r raftmeta.Route, done func(s raftmeta.Socket, err error)) {
