@@ -18,5 +18,6 @@ fi
 rm -rf "$work"/{classes,logs,scratch*}
 mkdir -p "$work/logs"
 javac -proc:none -nowarn -d "$work/classes" -cp "$work/lib/*" test/upstream/*.java
-[ -z "${KAFKA:-}" ] || rm -r "$work"/classes/{kafka,org}
+(cd "$work/classes" && jar xf ../lib/connect-runtime-*-test.jar test-plugins) # they are read as directories
+[ -z "${KAFKA:-}" ] || rm -r "$work"/classes/{kafka,org/apache/kafka/common}
 exec java -Djobs="${JOBS:-6}" -cp "$work/classes:$work/lib/*" millrace.Suites "$@"
