@@ -112,7 +112,7 @@ compat-frameworks: build ## Kafka Connect, MirrorMaker, Flink, Spark, Debezium (
 	./test/compat/run.sh -only connect,mirror-maker,flink,spark,debezium
 
 .PHONY: compat-upstream
-compat-upstream: build ## Apache Kafka's own integration tests of clients, tools, Streams and requests (ONLY=regex of classes)
+compat-upstream: build ## Apache Kafka's own integration tests of clients, tools, Streams, Connect and requests (ONLY=regex of classes)
 	./test/upstream/run.sh '$(ONLY)'
 
 .PHONY: test-console
